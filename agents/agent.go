@@ -5,8 +5,13 @@
 // if progress extends that timeout, as for a systemd unit. A Registry maps names to agents; package
 // agents/standard builds the one with the agents that Haven ships.
 //
-// An agent may also implement Diagnoser, Waiter, Recoverer, Restartable, Preparer, Standby, Replicated, Confined,
-// DiskUser, Expiring, ClaimWatcher or ProgramLister.
+// An agent may also implement these interfaces:
+//
+//   - to watch or end a running resource: [Waiter], [Recoverer], [Restartable], [ProcessOwner], [Killer] and [DiskUser]
+//   - to get a node ready for a start or a shutdown: [Preparer], [Standby] and [ShutdownPreparer]
+//   - for a resource with a lifetime in the kernel: [Expiring], [Removable] and [ClaimWatcher]
+//   - for storage: [Replicated], [CopyKeeper] and [Confined]
+//   - to inform an operator: [Diagnoser], [ProgramLister], [LogSource], [DirectorReader] and [ConformanceChecker]
 package agents
 
 import (
@@ -25,7 +30,7 @@ import (
 // on different resources; callers never run two operations on the same resource at once.
 //
 // All three operations are idempotent: starting a running resource and stopping a stopped
-// one both succeed. Each may return Unable. A probe is a Monitor that expects Stopped.
+// one both succeed. Each may return Unable.
 //
 // An agent must return soon after the context ends. Call.Runner then kills the programs that the agent has run.
 type Agent interface {
@@ -36,10 +41,10 @@ type Agent interface {
 	Check(r config.Resource) error
 	// Start returns Running, Unmonitored, Contested, Failed or Unfinished.
 	Start(ctx context.Context, c *Call) Report
-	// Stop returns Stopped, Failed or Unfinished.
+	// Stop returns Stopped, Undetectable, Failed or Unfinished.
 	Stop(ctx context.Context, c *Call) Report
-	// Monitor returns Running, Stopped, Soft or Failed. The Reason of a Running resource is
-	// shown in the status.
+	// Monitor answers the question in Call.Purpose with Running, Soft, Failed, Stopped, Undetectable or Unanswered. The
+	// Reason of a Running resource is shown in the status.
 	Monitor(ctx context.Context, c *Call) Report
 }
 
@@ -118,27 +123,20 @@ type Call struct {
 	Restart bool
 	// Urgent is true for a Stop that recovery from a fault waits for. The resource may hang.
 	Urgent bool
-	// MayRestart is true if a Monitor may start the resource again after an end that is no failure, because this node
+	// Purpose is the question of a Monitor.
+	Purpose Purpose
+	// MayRestart allows a CheckHealth to start the resource again after an end that is no failure, because this node
 	// runs and manages the group.
 	MayRestart bool
-	// Probe is true if a Monitor only asks whether the resource runs on this node. The node need not be able to run the
-	// resource.
-	Probe bool
-	// Cleaned is true for the probe after an operator's cleanup. The operator has confirmed that a failed stop has left
+	// Cleaned is true for the Probe after an operator's cleanup. The operator has confirmed that a failed stop has left
 	// nothing behind, so the agent forgets that failure.
 	Cleaned bool
-	// Foreign is true for a probe of a group that may be adopted. Such a probe also looks where only another manager
+	// Foreign is true for the Probe of a group that may be adopted. Such a probe also looks where only another manager
 	// would have put the resource.
 	Foreign bool
-	// Adopt is true for the Start that follows an Inconclusive probe if the rest of the group was adopted.
+	// Adopt is true for the Start that follows a probe's Undetectable if the rest of the group was adopted.
 	// The resource may already be running, and the later ones are.
 	Adopt bool
-	// Idle is true if the resource is believed to be stopped on this node. A Monitor then also checks whether the
-	// resource could run. An instance that is starting, stopping or broken is Running, so that it gets stopped.
-	Idle bool
-	// Watch qualifies Idle: the Monitor is a standby's periodic check for an instance that something else has started.
-	// Only Running and Soft count, so an instance is Running whatever its health.
-	Watch bool
 	// Depth is the effort that Diagnose may take.
 	Depth Depth
 	// Cluster and Definition are the configuration and the resource's group in it. They are set for a Survey and a Review.
@@ -188,16 +186,26 @@ const (
 	Unable Outcome = "unable"
 	// Unmonitored is the successful start of a resource that has no usable status.
 	Unmonitored Outcome = "unmonitored"
+	// Undetectable means that the agent sees no instance, but could miss one. From a Monitor it counts as Stopped, except
+	// that it does not keep the group from being adopted; see Call.Adopt. From a script's Stop it means that the result
+	// could not be verified. That stop has failed if the resource has been active on this node.
+	Undetectable Outcome = "blind"
+	// Unanswered means that a Monitor got no answer from the program that knows, such as systemd. As with Unable, nothing
+	// has failed and the resource cannot be started, but it may be running.
+	Unanswered Outcome = "unanswered"
 )
 
 // Valid reports whether o is one of the constants above.
 func (o Outcome) Valid() bool {
 	switch o {
-	case Running, Stopped, Failed, Soft, Contested, Unfinished, Unable, Unmonitored:
+	case Running, Stopped, Failed, Soft, Contested, Unfinished, Unable, Unmonitored, Undetectable, Unanswered:
 		return true
 	}
 	return false
 }
+
+// SeemsStopped reports whether the agent has seen no instance, with or without certainty.
+func (o Outcome) SeemsStopped() bool { return o == Stopped || o == Undetectable }
 
 // Report is the result of an operation.
 type Report struct {
@@ -206,11 +214,6 @@ type Report struct {
 	// Cause is the part of Reason that Haven has written itself, which read-only users may see. The rest counts as a
 	// program's output. Reportf, Fail and Missing set Cause.
 	Cause string
-	// Inconclusive qualifies Stopped: the agent cannot detect an instance that another manager has started.
-	// Such a report does not prevent the group from being adopted; see Call.Adopt. After a script's Stop, it means that
-	// the result could not be verified. That stop has failed if the resource has been active on this node.
-	// Inconclusive also qualifies the Unable of a Monitor: the agent got no answer, so the resource may be running.
-	Inconclusive bool
 	// Shortage is the underlying error if the node ran out of system resources (process.IsShortage). The operation is
 	// then retried. Fail and Missing set Shortage from an error that is formatted with %w.
 	Shortage error

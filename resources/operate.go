@@ -36,8 +36,7 @@ func (m *Manager) operate(
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
 		Uncontested: op.Uncontested, Grant: op.Grant, Origin: op.Origin, Restart: op.Restart, Urgent: op.Urgent,
-		MayRestart: op.MayRestart,
-		Probe:      op.Action == api.Probe, Cleaned: op.Cleaned, Idle: op.Idle, Watch: op.Watch,
+		Purpose: purposeOf(op), MayRestart: op.MayRestart, Cleaned: op.Cleaned,
 		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
 		AcceptsLoss: op.AcceptsLoss, MayUsePeer: op.MayUsePeer,
 		Progress: func(text string) { m.options.Deliver(protocol.Progressed{ID: op.ID, Text: text}) },
@@ -98,6 +97,19 @@ func (m *Manager) operate(
 		return api.Expired, diag.Message{Cause: cause}
 	}
 	return outcome, reason
+}
+
+// purposeOf returns the question that a probe or monitor puts to the agent.
+func purposeOf(op protocol.Operation) agents.Purpose {
+	switch {
+	case op.Action == api.Probe:
+		return agents.Probe
+	case op.Watch:
+		return agents.FindStray
+	case op.Idle:
+		return agents.CheckIdle
+	}
+	return agents.CheckHealth
 }
 
 // foundShared reports whether a standby's monitor has found a resource that another group of the active configuration
@@ -238,7 +250,7 @@ func (m *Manager) execute(
 	call.Runner = shortageScope{s}
 
 	report, late := m.call(ctx, a, op.Action, call)
-	missing := report.Outcome == agents.Stopped || report.Outcome == agents.Unable
+	missing := report.Outcome.SeemsStopped() || report.Outcome == agents.Unable || report.Outcome == agents.Unanswered
 	if op.Action == api.Monitor && missing {
 		retry := m.renewer.handleMissing(ctx, call.Key())
 		if retry {
@@ -253,7 +265,7 @@ func (m *Manager) execute(
 	service := serviceOf(&m.options, op, found)
 	service.remember(s, report.Outcome) // while the operation's own record still exists
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
-	if report.Inconclusive && outcome == api.Stopped && service.needsVerifiedStop() {
+	if report.Outcome == agents.Undetectable && outcome == api.Stopped && service.needsVerifiedStop() {
 		outcome = api.Failed
 	}
 	outcome, reason = service.endAfterStop(ctx, s, outcome, reason)
@@ -265,7 +277,7 @@ func (m *Manager) execute(
 	}
 	outcome, reason = m.applyDirtyMark(op, outcome, reason)
 	outcome, reason = service.checkAfterProbe(outcome, reason)
-	if report.Inconclusive {
+	if report.Outcome == agents.Undetectable || report.Outcome == agents.Unanswered {
 		outcome = inconclusiveOutcome(op, outcome)
 	}
 	if outcome == api.Failed && call.Lifetime != nil {
@@ -379,11 +391,8 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 		return a.Stop(ctx, c)
 	case api.Probe, api.Monitor:
 		report := a.Monitor(ctx, c)
-		if c.Watch {
-			return report
-		}
-		failedUnstarted := report.Outcome == agents.Failed && (c.Probe || c.Idle)
-		stoppedIdle := report.Outcome == agents.Stopped && c.Idle
+		failedUnstarted := report.Outcome == agents.Failed && (c.Purpose == agents.Probe || c.Purpose == agents.CheckIdle)
+		stoppedIdle := report.Outcome.SeemsStopped() && c.Purpose == agents.CheckIdle
 		if failedUnstarted || stoppedIdle {
 			if reason := agents.WhatIsMissing(ctx, a, c); reason != "" {
 				return agents.Missing("%s", diag.Own(reason))
@@ -403,6 +412,12 @@ const lingerTimeout = time.Second
 func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Operation,
 	report agents.Report, late <-chan agents.Report) (api.Outcome, diag.Message) {
 	outcome := api.Outcome(report.Outcome)
+	switch outcome {
+	case api.Undetectable:
+		outcome = api.Stopped
+	case api.Unanswered:
+		outcome = api.Unable
+	}
 	reason := report.Message()
 	if !report.Outcome.Valid() {
 		outcome = api.Failed

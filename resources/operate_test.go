@@ -251,12 +251,13 @@ func TestDoneAtOnce(t *testing.T) {
 	})
 }
 
-// TestOutcomesMatch: conclude converts one type into the other.
+// TestOutcomesMatch checks that an agent's outcome can be converted into that of the API.
 func TestOutcomesMatch(t *testing.T) {
 	for from, to := range map[agents.Outcome]api.Outcome{
 		agents.Running: api.Running, agents.Stopped: api.Stopped, agents.Failed: api.Failed,
 		agents.Soft: api.Soft, agents.Unmonitored: api.Unmonitored, agents.Contested: api.AddressInUse,
 		agents.Unfinished: api.Unfinished, agents.Unable: api.Unable,
+		agents.Undetectable: api.Undetectable, agents.Unanswered: api.Unanswered,
 	} {
 		if !from.Valid() || api.Outcome(from) != to {
 			t.Errorf("%q is invalid, or differs from %q", from, to)

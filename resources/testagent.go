@@ -76,11 +76,11 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 	s := openScope(dir, "", group, r, string(action))
 	m := &Manager{options: Options{Log: slog.New(slog.DiscardHandler)}}
 	tee := &teeRunner{Spawner: s}
-	call.Probe = action == api.Probe
 	call.Runner = tee
 	call.Log = m.options.Log
 	call.Lifetime = func() (time.Duration, error) { return time.Minute, nil }
 	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}
+	call.Purpose = purposeOf(op)
 	r.OwnStartTimeout = r.OwnStartTimeout || r.StartTimeout == 0 // the resource may come from the command line
 	r.OwnStopTimeout = r.OwnStopTimeout || r.StopTimeout == 0
 	ctx, cancel := withTimeout(ctx, op, reg, found.Kind == agents.Systemd && yieldsTimeout(r, action))
@@ -92,7 +92,7 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 		t.lingering, _ = m.drain(ctx, s, op) // finishOperation reports the processes that survive
 	}
 	outcome, reason := m.finishOperation(ctx, s, op, report, late)
-	if outcome == api.Stopped && call.Foreign && report.Inconclusive {
+	if outcome == api.Stopped && call.Foreign && report.Outcome == agents.Undetectable {
 		outcome = api.Undetectable
 	}
 	t.outcome = outcome

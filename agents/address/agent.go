@@ -261,7 +261,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 
 	ours, others := k.find(x)
 	switch {
-	case len(others) > 0 && c.Idle: // this node answers for the address, so no start can succeed
+	case len(others) > 0 && c.Purpose.IsIdle(): // this node answers for the address, so no start can succeed
 		return agents.Report{Outcome: agents.Unable, Reason: fmt.Sprintf("this node has %s; "+
 			"remove that address or correct the definition", k.describe(others))}
 	case len(others) > 0:
@@ -283,8 +283,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 // monitorAbsent reports whether an address that this node does not have could work on this node. An owner whose link is
 // down gives the address up only if the address could work on another node.
 func (a *Agent) monitorAbsent(k kernel, c *agents.Call, x *address) agents.Report {
-	expectStopped := c.Probe || c.Idle
-	if expectStopped && a.isInterfacePending(c, x.Spec) {
+	if c.Purpose != agents.CheckHealth && a.isInterfacePending(c, x.Spec) {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	p, err := k.place(x)

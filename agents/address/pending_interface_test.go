@@ -29,11 +29,11 @@ func TestInterfaceFromGroup(t *testing.T) {
 	if lacks, warnings := after("wg-quick@wg0"); lacks != "" || warnings != "" {
 		t.Errorf("lacks %q, warns %q", lacks, warnings)
 	}
-	c.Idle = true
+	c.Purpose = agents.CheckIdle
 	if r := a.Monitor(t.Context(), c); r != (agents.Report{Outcome: agents.Stopped}) {
 		t.Errorf("a standby: %+v", r)
 	}
-	c.Idle = false
+	c.Purpose = agents.CheckHealth
 	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	want(t, agents.Failed, a.Start(short, c), "wg-quick@wg0 did not create it")

@@ -144,7 +144,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.servers[c.Key()] == nil {
-		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
+		return agents.Report{Outcome: agents.Undetectable}
 	}
 	return agents.Report{Outcome: agents.Running}
 }

@@ -30,7 +30,7 @@ func TestAnswer(t *testing.T) {
 			t.Fatalf("%s: %s %s, want %s", what, r.Outcome, r.Reason, want)
 		}
 	}
-	is("a probe before", a.Monitor(t.Context(), c), agents.Stopped)
+	is("a probe before", a.Monitor(t.Context(), c), agents.Undetectable)
 	if r := a.Start(t.Context(), c); r.Outcome != agents.Failed || !strings.Contains(r.Reason, "address already in use") {
 		t.Errorf("a start with the port taken: %v", r)
 	}
@@ -56,7 +56,7 @@ func TestAnswer(t *testing.T) {
 
 	is("stop", a.Stop(t.Context(), c), agents.Stopped)
 	is("stop again", a.Stop(t.Context(), c), agents.Stopped)
-	is("monitor after it", a.Monitor(t.Context(), c), agents.Stopped)
+	is("monitor after it", a.Monitor(t.Context(), c), agents.Undetectable)
 	if again, err := net.Dial("tcp", address); err == nil {
 		again.Close()
 		t.Error("the port is still open")

@@ -66,12 +66,12 @@ func TestOnlyTheChosenServerIsPromoted(t *testing.T) {
 		if r := f.report(); r.Index != f.index || r.Position.Offset != 7 {
 			f.t.Errorf("answer: %+v", r)
 		}
-		f.operate(f.agent.Start, false, agents.Failed)
+		f.operate(f.agent.Start, agents.CheckHealth, agents.Failed)
 		f.assign(leadInSync)
 		if r := f.report(); r.Index != 0 {
 			f.t.Errorf("before the start: %+v", r)
 		}
-		f.operate(f.agent.Start, false, agents.Running)
+		f.operate(f.agent.Start, agents.CheckHealth, agents.Running)
 		f.pass(joinTimeout / 2)
 		if r := f.report(); r.Index != 0 {
 			f.t.Errorf("its replica has had no time to connect: %+v", r)
@@ -84,7 +84,7 @@ func TestOnlyTheChosenServerIsPromoted(t *testing.T) {
 	})
 	play(t, stopped, func(f *fake) {
 		f.assign(leadInSync)
-		f.operate(f.agent.Start, false, agents.Failed)
+		f.operate(f.agent.Start, agents.CheckHealth, agents.Failed)
 		f.did("")
 	})
 }
@@ -106,7 +106,7 @@ func TestStopIsBounded(t *testing.T) {
 				f.assign(leadInSync)
 				f.did("wait for [n2]")
 				f.set(func() { c.fault(f) })
-				if took := f.operate(f.agent.Stop, false, c.want); c.want == agents.Stopped && took > 15*time.Second {
+				if took := f.operate(f.agent.Stop, agents.CheckHealth, c.want); c.want == agents.Stopped && took > 15*time.Second {
 					f.t.Errorf("it took %v", took)
 				}
 				f.agent.Close()
@@ -134,17 +134,17 @@ func TestAServerThatHasStoppedLeadingIsNotAlone(t *testing.T) {
 func TestProbe(t *testing.T) {
 	for role, want := range map[replication.Role]agents.Outcome{stopped: agents.Stopped, replication.RoleReplica: agents.Stopped, primary: agents.Running} {
 		play(t, role, func(f *fake) {
-			f.operate(f.agent.Monitor, true, want)
+			f.operate(f.agent.Monitor, agents.Probe, want)
 			if role == stopped {
 				return
 			}
 			f.set(func() { f.silent = true })
-			f.operate(f.agent.Monitor, true, agents.Running) // nobody has seen its role
+			f.operate(f.agent.Monitor, agents.Probe, agents.Running) // nobody has seen its role
 			f.set(func() { f.silent = false })
 			f.assign(replication.Task{})
 			f.set(func() { f.silent = true })
 			f.newDaemon(f.agent.Dir)
-			f.operate(f.agent.Monitor, true, want)
+			f.operate(f.agent.Monitor, agents.Probe, want)
 		})
 	}
 }
@@ -153,10 +153,10 @@ func TestABrokenPromotionIsUndone(t *testing.T) {
 	play(t, detached, func(f *fake) {
 		f.errs["Promote"] = context.Canceled
 		f.assign(leadAlone)
-		f.operate(f.agent.Start, false, agents.Failed)
-		f.operate(f.agent.Monitor, true, agents.Failed)
-		f.operate(f.agent.Stop, false, agents.Stopped)
-		f.operate(f.agent.Monitor, true, agents.Stopped)
+		f.operate(f.agent.Start, agents.CheckHealth, agents.Failed)
+		f.operate(f.agent.Monitor, agents.Probe, agents.Failed)
+		f.operate(f.agent.Stop, agents.CheckHealth, agents.Stopped)
+		f.operate(f.agent.Monitor, agents.Probe, agents.Stopped)
 		f.operated("promote []; demote []")
 	})
 }
@@ -209,7 +209,7 @@ func TestBusyIsNotDead(t *testing.T) {
 				f.pid = pid
 				c.fault(f)
 				f.assign(c.task)
-				if took := f.operate(f.agent.Monitor, false, c.want); took > 10*time.Second {
+				if took := f.operate(f.agent.Monitor, agents.CheckHealth, c.want); took > 10*time.Second {
 					f.t.Errorf("it took %v", took)
 				}
 			})
@@ -236,7 +236,7 @@ func TestAFormerPrimaryAnswers(t *testing.T) {
 		}
 	})
 	play(t, primary, func(f *fake) { // it is stopped in order
-		f.operate(f.agent.Stop, false, agents.Stopped)
+		f.operate(f.agent.Stop, agents.CheckHealth, agents.Stopped)
 		f.role = stopped
 		f.assign(afterN1)
 		f.did("demote []; boot false; detach")

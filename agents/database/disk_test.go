@@ -95,14 +95,14 @@ func TestAServerThatWaitsForItsDiskIsOnlyKilledForAFailover(t *testing.T) {
 		f.assign(leadInSync)
 		f.delayWrites(time.Hour)
 		f.set(func() { f.silent = true })
-		f.operate(f.agent.Monitor, false, agents.Soft)
+		f.operate(f.agent.Monitor, agents.CheckHealth, agents.Soft)
 		f.operated("")
 
 		stopUrgently := func(ctx context.Context, c *agents.Call) agents.Report {
 			c.Urgent = true
 			return f.agent.Stop(ctx, c)
 		}
-		if took := f.operate(stopUrgently, false, agents.Stopped); took > time.Second {
+		if took := f.operate(stopUrgently, agents.CheckHealth, agents.Stopped); took > time.Second {
 			f.t.Errorf("the stop took %v", took)
 		}
 		f.operated("kill")

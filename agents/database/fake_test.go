@@ -149,12 +149,12 @@ func (f *fake) operated(want string) {
 	f.did(want)
 }
 
-func (f *fake) operate(operation func(context.Context, *agents.Call) agents.Report, probe bool, want agents.Outcome) time.Duration {
+func (f *fake) operate(operation func(context.Context, *agents.Call) agents.Report, purpose agents.Purpose, want agents.Outcome) time.Duration {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	began := time.Now()
-	if r := operation(ctx, &agents.Call{Group: "db", Resource: resource, Probe: probe, Uncontested: true}); r.Outcome != want {
+	if r := operation(ctx, &agents.Call{Group: "db", Resource: resource, Purpose: purpose, Uncontested: true}); r.Outcome != want {
 		f.t.Errorf("got %+v, want %s", r, want)
 	}
 	return time.Since(began)

@@ -19,8 +19,8 @@ func TestAnUnidentifiedServerIsLeftRunning(t *testing.T) {
 		play(t, replication.RolePrimary, func(f *fake) {
 			t := f.t
 			f.errs["Observe"] = refusal
-			f.operate(f.agent.Monitor, true, agents.Unable)
-			f.operate(f.agent.Stop, false, agents.Stopped)
+			f.operate(f.agent.Monitor, agents.Probe, agents.Unable)
+			f.operate(f.agent.Stop, agents.CheckHealth, agents.Stopped)
 			for _, task := range []replication.Task{afterN2, followN2} {
 				f.assign(task)
 				f.agent.Restart(t.Context(), "db")
@@ -47,11 +47,11 @@ func TestAnUnidentifiedServerIsLeftRunning(t *testing.T) {
 func TestAPrimaryThatBecomesUnidentifiableIsKilledAtItsStop(t *testing.T) {
 	play(t, detached, func(f *fake) {
 		f.assign(leadAlone)
-		f.operate(f.agent.Start, false, agents.Running)
+		f.operate(f.agent.Start, agents.CheckHealth, agents.Running)
 		f.newDaemon(f.agent.Dir)
 		f.errs["Observe"] = ErrUnidentified
 		f.errs["Demote"] = ErrUnidentified
-		f.operate(f.agent.Stop, false, agents.Stopped)
+		f.operate(f.agent.Stop, agents.CheckHealth, agents.Stopped)
 		f.operated("promote []; demote []; kill")
 	})
 }

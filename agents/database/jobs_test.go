@@ -72,7 +72,7 @@ func TestACopyIsResumedAfterAPowerCut(t *testing.T) {
 		f.reboot()
 		f.assign(leadAlone)
 		f.role = detached // somebody has started it
-		f.operate(f.agent.Start, false, agents.Failed)
+		f.operate(f.agent.Start, agents.CheckHealth, agents.Failed)
 		f.assign(followN2)
 		f.did("launch")
 		f.work(func() error { return f.write("new") })

@@ -161,7 +161,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	s := d.probe(ctx)
-	if !c.Probe && !c.Idle {
+	if c.Purpose == agents.CheckHealth {
 		return d.monitor(ctx, s)
 	}
 	if d.mark() == markUnknown {

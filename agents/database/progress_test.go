@@ -72,7 +72,7 @@ func TestAStalledRecoveryOfALonePrimaryFails(t *testing.T) {
 		f.errs["Observe"] = ErrStarting
 		f.assign(leadAlone)
 		f.pass(progressWindow + 10*time.Second)
-		f.operate(f.agent.Monitor, false, agents.Failed)
+		f.operate(f.agent.Monitor, agents.CheckHealth, agents.Failed)
 	})
 }
 

@@ -17,7 +17,7 @@ func (f *fake) failPromotion(method string) {
 	f.assign(replication.Task{Duty: replication.Detach, Primary: replication.On("n2")})
 	f.assign(replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), Provisional: true})
 	f.set(func() { f.errs[method] = errors.New("it fails") })
-	f.operate(f.agent.Start, false, agents.Failed)
+	f.operate(f.agent.Start, agents.CheckHealth, agents.Failed)
 	f.set(func() { f.errs[method] = nil })
 }
 
@@ -32,7 +32,7 @@ func TestAPromotionThatFailsEarlyIsReportedAlsoByTheNextDaemon(t *testing.T) {
 		if !f.report().Unpromoted {
 			f.t.Error("the next daemon does not report it")
 		}
-		f.operate(f.agent.Start, false, agents.Running)
+		f.operate(f.agent.Start, agents.CheckHealth, agents.Running)
 		if f.report().Unpromoted {
 			f.t.Error("it is still reported of a writable server")
 		}

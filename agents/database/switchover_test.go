@@ -109,7 +109,7 @@ func TestASwitchoverWaitsForThePrimary(t *testing.T) {
 		alone.Successor = "n2"
 		f.assign(alone)
 		f.did("wait for []")
-		if took := f.operate(f.agent.Stop, false, agents.Stopped); took > 0 {
+		if took := f.operate(f.agent.Stop, agents.CheckHealth, agents.Stopped); took > 0 {
 			f.t.Errorf("the stop took %v", took)
 		}
 	})

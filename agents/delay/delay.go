@@ -163,7 +163,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case err == nil:
 		return agents.Report{Outcome: agents.Running}
 	case os.IsNotExist(err):
-		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
+		return agents.Report{Outcome: agents.Undetectable}
 	}
 	return agents.Fail("monitor delay: %w", err)
 }

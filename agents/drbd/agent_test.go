@@ -438,7 +438,7 @@ func TestUnknownStatus(t *testing.T) {
 		if outcome, err := monitor(); outcome != agents.Soft || err != nil {
 			t.Errorf("a monitor: %s, %v", outcome, err)
 		}
-		call.Probe = true
+		call.Purpose = agents.Probe
 		if outcome, err := monitor(); outcome != agents.Unable || err != nil {
 			t.Errorf("a probe: %s, %v", outcome, err)
 		}

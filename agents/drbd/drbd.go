@@ -261,7 +261,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	// DRBD 9 reports its status only through a program, which a busy machine delays. A monitor that reaches its timeout
 	// would count as failed, and a failed probe would be followed by a stop.
-	if !c.Idle {
+	if !c.Purpose.IsIdle() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, process.Remaining(ctx)/2)
 		defer cancel()
@@ -294,7 +294,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	report.Reason = strings.Join(reasons, "; ")
 	report.Cause = report.Reason // the reasons describe the kernel's states
-	if len(primaries) > 0 && c.Watch {
+	if len(primaries) > 0 && c.Purpose == agents.FindStray {
 		return agents.Report{Outcome: agents.Running}
 	}
 	if len(primaries) > 0 && len(others) > 0 {
@@ -308,9 +308,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 // group that is running.
 func unreadableStatus(ctx context.Context, c *agents.Call, err error) agents.Report {
 	switch {
-	case !c.Probe && !c.Idle:
+	case c.Purpose == agents.CheckHealth:
 		return agents.Reportf(agents.Soft, "cannot read the DRBD status: %w", err)
-	case c.Probe && ctx.Err() != nil:
+	case c.Purpose == agents.Probe && ctx.Err() != nil:
 		// This leaves the state unknown, whereas a failed probe would be followed by a stop.
 		return agents.Missing("cannot read the DRBD status: %w", err)
 	}

@@ -30,7 +30,7 @@ func (a *Agent) probeForeign(c *agents.Call, d definition) agents.Report {
 		return p.PID != p.Session || !isForeignInstance(p.PID, argv, d.command.User)
 	})
 	if len(found) != 1 {
-		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
+		return agents.Report{Outcome: agents.Undetectable}
 	}
 	if err := os.MkdirAll(a.Dir, 0o755); err != nil {
 		return agents.Fail("monitor: %w", err)

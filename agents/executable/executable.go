@@ -4,9 +4,9 @@
 //	func main() { executable.Main(Agent{}) }
 //
 // Each operation is a new process, so the agent can keep nothing in memory. Its Call has the parameters that its
-// Metadata declares, the name of the instance, Probe, Depth, Runner and Log; the Call says nothing of the group. Of the
-// optional interfaces, [agents.Diagnoser] and [agents.Replicated] are used, and of the traits Metadata.Exclusive and
-// Metadata.NoRehearsal.
+// Metadata declares, the name of the instance, Purpose, Depth, Runner and Log; the Call says nothing of the group. The
+// OCF API knows only two purposes: [agents.Probe] and [agents.CheckHealth]. Of the optional interfaces,
+// [agents.Diagnoser] and [agents.Replicated] are used, and of the traits Metadata.Exclusive and Metadata.NoRehearsal.
 package executable
 
 import (
@@ -109,7 +109,9 @@ func (x *invocation) newCall(action string) *agents.Call {
 			c.Depth = agents.Survey
 		}
 	}
-	c.Probe = action == "monitor" && cmp.Or(x.getenv("OCF_RESKEY_CRM_meta_interval"), "0") == "0"
+	if action == "monitor" && cmp.Or(x.getenv("OCF_RESKEY_CRM_meta_interval"), "0") == "0" {
+		c.Purpose = agents.Probe
+	}
 	c.Runner = newRunner(cmp.Or(x.getenv("HA_RSCTMP"), "/run/resource-agents"), c.Key())
 	c.Log = slog.New(slog.NewTextHandler(x.stderr, nil))
 	return c
@@ -136,7 +138,7 @@ func (x *invocation) reject(action string, c *agents.Call, err error) int {
 		return exitSuccess
 	case action == "stop" && !isStorage:
 		return exitSuccess
-	case c.Probe && !isStorage:
+	case c.Purpose == agents.Probe && !isStorage:
 		return exitNotRunning
 	}
 	return x.exit(exitNotConfigured, err.Error())
@@ -175,9 +177,14 @@ func (x *invocation) perform(ctx context.Context, action string, c *agents.Call)
 	case "start":
 		return x.report(x.agent.Start(ctx, c), map[agents.Outcome]int{agents.Running: exitSuccess, agents.Unmonitored: exitSuccess})
 	case "stop":
-		return x.report(x.agent.Stop(ctx, c), map[agents.Outcome]int{agents.Stopped: exitSuccess})
+		return x.report(x.agent.Stop(ctx, c), map[agents.Outcome]int{agents.Stopped: exitSuccess, agents.Undetectable: exitSuccess})
 	case "monitor":
-		codes := map[agents.Outcome]int{agents.Running: exitSuccess, agents.Stopped: exitNotRunning, agents.Soft: exitDegraded}
+		codes := map[agents.Outcome]int{
+			agents.Running:      exitSuccess,
+			agents.Soft:         exitDegraded,
+			agents.Stopped:      exitNotRunning,
+			agents.Undetectable: exitNotRunning,
+		}
 		return x.report(x.agent.Monitor(ctx, c), codes)
 	case "diagnose":
 		for _, p := range agents.Diagnose(ctx, x.agent, c) {
@@ -195,7 +202,7 @@ func (x *invocation) report(r agents.Report, codes map[agents.Outcome]int) int {
 	if code, ok := codes[r.Outcome]; ok {
 		return x.exit(code, r.Reason)
 	}
-	if r.Outcome == agents.Unable {
+	if r.Outcome == agents.Unable || r.Outcome == agents.Unanswered {
 		return x.exit(exitNotInstalled, r.Reason)
 	}
 	return x.exit(exitGeneric, r.Reason)

@@ -138,7 +138,7 @@ func TestCall(t *testing.T) {
 			{"monitor outcome=running CRM_meta_interval=1000", false, 18 * time.Second},
 		} {
 			invoke(t, puppet{observe: func(ctx context.Context, call *agents.Call) {
-				if timeout := process.Remaining(ctx); call.Probe != c.probe || timeout != c.timeout || len(call.Resource.Params) != 1 {
+				if timeout := process.Remaining(ctx); (call.Purpose == agents.Probe) != c.probe || timeout != c.timeout || len(call.Resource.Params) != 1 {
 					t.Errorf("%s: got %v, %+v", c.line, timeout, call)
 				}
 			}}, c.line)

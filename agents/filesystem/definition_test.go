@@ -257,8 +257,8 @@ func TestBoundNFS(t *testing.T) {
 	}
 	c := &agents.Call{
 		Resource: config.Resource{Args: []string{dir + "/x/www", dir + "/bound", "none", "bind"}}, Runner: kernel,
-		Probe: true, // only the mount table is simulated
-		Log:   slog.New(slog.DiscardHandler),
+		Purpose: agents.Probe, // only the mount table is simulated
+		Log:     slog.New(slog.DiscardHandler),
 	}
 	want := func(what string, operation func(context.Context, *agents.Call) agents.Report, state agents.Outcome, mounts int) {
 		t.Helper()

@@ -34,14 +34,14 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor: %w", err)
 	}
 
-	seeksStray := c.Idle || c.Watch
+	seeksStray := c.Purpose.IsIdle()
 	mounts := here.mounts.at(d.directory)
 	if slices.ContainsFunc(mounts, func(m mount) bool { return x.matches(d, m) }) {
 		if seeksStray {
 			return agents.Report{Outcome: agents.Running}
 		}
 		r := a.checkMount(d, x, here.mounts)
-		if r.Outcome != agents.Running || c.Probe {
+		if r.Outcome != agents.Running || c.Purpose == agents.Probe {
 			return r
 		}
 		return a.checkHealth(ctx, c, d, x, mounts[len(mounts)-1])

@@ -112,13 +112,13 @@ func Monitor(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if d == nil {
 		return agents.Fail(errNoDaemon)
 	}
-	running, warning, err := d.Monitor(ctx, c.ID(), c.Probe)
+	running, warning, err := d.Monitor(ctx, c.ID(), c.Purpose == agents.Probe)
 	switch {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case !running:
 		// The table in the kernel does not show whether this node is the active director.
-		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
+		return agents.Report{Outcome: agents.Undetectable}
 	}
 	return agents.Reportf(agents.Running, "%s", diag.Own(warning))
 }

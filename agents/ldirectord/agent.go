@@ -163,7 +163,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return native
 	}
 	script := s.Monitor(ctx, c)
-	if native.Outcome == agents.Failed && script.Outcome == agents.Stopped {
+	if native.Outcome == agents.Failed && script.Outcome.SeemsStopped() {
 		return native // the script knows nothing of a director that was started while its file existed
 	}
 	return script

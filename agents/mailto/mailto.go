@@ -88,9 +88,12 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 // transition runs the start or stop of the Dummy, and sends a mail if that has changed the state.
 func (a *Agent) transition(ctx context.Context, c *agents.Call, mark func(context.Context, *agents.Call) agents.Report,
 	goal agents.Outcome, verb string) agents.Report {
-	before := a.Monitor(ctx, c)
+	before := a.Monitor(ctx, c).Outcome
+	if before.SeemsStopped() {
+		before = agents.Stopped
+	}
 	report := mark(ctx, c)
-	if before.Outcome == goal || report.Outcome != goal || c.Adopt {
+	if before == goal || report.Outcome != goal || c.Adopt {
 		return report
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(mailTimeout, process.Remaining(ctx)/2))

@@ -34,7 +34,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if errors.Is(err, errDown) {
 		return agents.Fail("%w", err)
 	}
-	if err == nil && !c.Probe {
+	if err == nil && c.Purpose != agents.Probe {
 		changeErr := a.followChanges(ctx, c, s)
 		exportErr := a.checkExports(ctx, c, s)
 		err = cmp.Or(changeErr, exportErr, a.checkState(ctx, c.Group, s), a.checkClientMounts(), checkNetworks(c.Resource.Exports()...))

@@ -368,7 +368,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	if deadline, ok := ctx.Deadline(); ok {
 		env = append(env, "OCF_RESKEY_CRM_meta_timeout="+milliseconds(time.Until(deadline)))
 	}
-	probe := c.Probe || c.Watch
+	probe := c.Purpose.AsksOnlyPresence()
 	if action == "monitor" {
 		interval := "0" // marks a probe, for which "not running" is not an error
 		if !probe {
@@ -487,7 +487,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	if result.isMissingPrerequisite() {
 		idle := *c
-		idle.Idle = true
+		idle.Purpose = agents.CheckIdle
 		r := a.Monitor(ctx, &idle)
 		if r.Outcome == agents.Unable {
 			return agents.Reportf(agents.Unable, "%s", text).Because(result.failure())
@@ -510,7 +510,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Stopped}
 	case result == exitNotRunning:
 		probe := *c
-		probe.Probe = true
+		probe.Purpose = agents.Probe
 		r := a.Monitor(ctx, &probe)
 		if r.Outcome != agents.Stopped && r.Outcome != agents.Unable {
 			return agents.Fail("%s; status afterwards: %s, %s", diag.Own(text.Cause), r.Outcome,
@@ -526,13 +526,13 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 // Monitor runs the monitor action.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	result, text, err := a.run(ctx, c, "monitor")
-	expectStopped := c.Probe || c.Idle
+	expectStopped := c.Purpose != agents.CheckHealth
 	switch {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case result == exitSuccess:
 		return agents.Report{Outcome: agents.Running}
-	case result == exitNotRunning && c.Probe:
+	case result == exitNotRunning && c.Purpose == agents.Probe:
 		return agents.Report{Outcome: agents.Stopped}
 	case result == exitNotRunning:
 		return agents.Reportf(agents.Stopped, "%s", text)
@@ -541,7 +541,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case result == exitPromoted:
 		return agents.Reportf(agents.Soft, "%s: the agent reports the promoted role, which Haven does not support for OCF agents: %s",
 			diag.Own(text.Cause), text.Output)
-	case result == exitUnimplemented && !c.Probe:
+	case result == exitUnimplemented && c.Purpose != agents.Probe:
 		return agents.Reportf(agents.Soft, "%s: it cannot be monitored: %s", diag.Own(text.Cause), text.Output)
 	case result.isMissingPrerequisite() && expectStopped && c.MayProvide(""):
 		return agents.Reportf(agents.Stopped, "%s", text) // an earlier resource may provide the missing part

@@ -78,19 +78,21 @@ func TestEnvironment(t *testing.T) {
 		MonitorInterval: 15 * time.Second,
 	}}
 	for _, c := range []struct {
-		do    func(context.Context, *agents.Call) agents.Report
-		probe bool
-		args  string
-		more  []string
+		do      func(context.Context, *agents.Call) agents.Report
+		purpose agents.Purpose
+		args    string
+		more    []string
 	}{
-		{a.Start, false, "start", []string{"OCF_CHECK_LEVEL=0"}},
-		{a.Stop, false, "stop", []string{"OCF_CHECK_LEVEL=0"}},
-		{a.Monitor, false, "monitor", []string{"OCF_CHECK_LEVEL=10", "OCF_RESKEY_CRM_meta_interval=15000"}},
-		{a.Monitor, true, "monitor", []string{"OCF_CHECK_LEVEL=0", "OCF_RESKEY_CRM_meta_interval=0"}},
+		{a.Start, agents.CheckHealth, "start", []string{"OCF_CHECK_LEVEL=0"}},
+		{a.Stop, agents.CheckHealth, "stop", []string{"OCF_CHECK_LEVEL=0"}},
+		{a.Monitor, agents.CheckHealth, "monitor", []string{"OCF_CHECK_LEVEL=10", "OCF_RESKEY_CRM_meta_interval=15000"}},
+		{a.Monitor, agents.CheckIdle, "monitor", []string{"OCF_CHECK_LEVEL=10", "OCF_RESKEY_CRM_meta_interval=15000"}},
+		{a.Monitor, agents.Probe, "monitor", []string{"OCF_CHECK_LEVEL=0", "OCF_RESKEY_CRM_meta_interval=0"}},
+		{a.Monitor, agents.FindStray, "monitor", []string{"OCF_CHECK_LEVEL=0", "OCF_RESKEY_CRM_meta_interval=0"}},
 	} {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
-		call.Probe = c.probe
+		call.Purpose = c.purpose
 		c.do(ctx, call)
 		cancel()
 		// The agent is told the time that is left, in steps of 100 ms.
@@ -161,7 +163,9 @@ func TestExitCodes(t *testing.T) {
 		}}
 		c := &agents.Call{Group: "g", Runner: runner, Resource: config.Resource{Name: "r", Agent: "ocf:acme:thing"}}
 		for i, do := range []func(context.Context, *agents.Call) agents.Report{a.Start, a.Stop, a.Monitor, a.Monitor} {
-			c.Probe = i == probe
+			if i == probe {
+				c.Purpose = agents.Probe
+			}
 			r := do(t.Context(), c)
 			w := want[i]
 			if r.Outcome != w {
@@ -438,7 +442,7 @@ func TestLacksUntilMounted(t *testing.T) {
 	} {
 		call := &agents.Call{Group: "g", Runner: runner, Earlier: []config.Resource{c.earlier}, Resource: config.Resource{Name: "r", Agent: "ocf:acme:thing"}}
 		start := a.Start(t.Context(), call)
-		call.Probe = true
+		call.Purpose = agents.Probe
 		if probed := a.Monitor(t.Context(), call); start.Outcome != c.start || probed.Outcome != c.probed {
 			t.Errorf("after %s: start %+v, probe %+v", c.earlier.Agent, start, probed)
 		}

@@ -98,9 +98,9 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		return failure("monitor", c, err)
 	}
 	if len(suspended) == 0 {
-		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
+		return agents.Report{Outcome: agents.Undetectable}
 	}
-	if c.Probe {
+	if c.Purpose == agents.Probe {
 		return agents.Report{Outcome: agents.Running}
 	}
 	var problems []string

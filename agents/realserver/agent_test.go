@@ -206,14 +206,14 @@ func TestLine(t *testing.T) {
 	n := newNode(t)
 	ctx := t.Context()
 	probe := n.call()
-	probe.Probe = true
-	n.want(agents.Stopped, n.self.Monitor(ctx, probe), "") // after a boot
+	probe.Purpose = agents.Probe
+	n.want(agents.Undetectable, n.self.Monitor(ctx, probe), "") // after a boot
 	if err := n.self.Standby(ctx, n.call()); err != nil {
 		t.Fatal(err)
 	}
 	n.wantPlaces("lo")
 	n.wantIgnore("1")
-	n.want(agents.Stopped, n.self.Monitor(ctx, n.call()), "")
+	n.want(agents.Undetectable, n.self.Monitor(ctx, n.call()), "")
 	n.want(agents.Stopped, n.ip.Monitor(ctx, n.address()), "")
 
 	n.want(agents.Running, n.self.Start(ctx, n.call()), "") // the director
@@ -234,7 +234,7 @@ func TestLine(t *testing.T) {
 	n.want(agents.Stopped, n.self.Stop(ctx, n.call()), "")
 	n.want(agents.Stopped, n.self.Stop(ctx, n.call()), "")
 	n.wantPlaces("lo")
-	n.want(agents.Stopped, n.self.Monitor(ctx, probe), "")
+	n.want(agents.Undetectable, n.self.Monitor(ctx, probe), "")
 
 	if err := n.self.Retire(ctx, n.call()); err != nil {
 		t.Fatal(err)

@@ -203,7 +203,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		if err == nil && own == noKey {
 			return agents.Report{Outcome: agents.Stopped}
 		}
-		if c.Probe || c.Watch {
+		if c.Purpose.AsksOnlyPresence() {
 			return report
 		}
 		held := false

@@ -129,7 +129,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	defer a.mu.Unlock()
 	h := a.lookup(c)
 	switch {
-	case h == nil && c.Probe:
+	case h == nil && c.Purpose == agents.Probe:
 		return a.probe(v, c, x)
 	case h == nil:
 		return agents.Report{Outcome: agents.Stopped}
@@ -165,7 +165,7 @@ func (a *Agent) probe(v *network.View, c *agents.Call, x config.Route) agents.Re
 	if err := a.release(v, c, h); err != nil {
 		return agents.Fail("%w", err)
 	}
-	return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
+	return agents.Report{Outcome: agents.Undetectable}
 }
 
 // hasAddress reports whether the node has ip on an interface other than lo. A zone selects the interface.

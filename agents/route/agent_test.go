@@ -165,12 +165,12 @@ func TestLifetimeAfterMaintenance(t *testing.T) {
 func TestNextDaemon(t *testing.T) {
 	node(t)
 	c := call("gw", "route::default::10.0.0.2::table=7::src=10.0.0.100")
-	c.Probe = true
+	c.Purpose = agents.Probe
 	next := func() *Agent { a, _ := New(); return a }
 	want(t, agents.Running, next().Start(t.Context(), c))
 	want(t, agents.Running, next().Monitor(t.Context(), c))
 	ip(t, "address del 10.0.0.100/32 dev v0")
-	want(t, agents.Stopped, next().Monitor(t.Context(), c))
+	want(t, agents.Undetectable, next().Monitor(t.Context(), c))
 	shows(t, "route show table all proto 94", "")
 }
 

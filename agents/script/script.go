@@ -168,7 +168,7 @@ func reportsRunning(stdout string) bool {
 }
 
 // noStatus is the report for a script without a status action.
-var noStatus = agents.Report{Outcome: agents.Stopped, Reason: noStatusReason, Cause: noStatusReason, Inconclusive: true}
+var noStatus = agents.Report{Outcome: agents.Undetectable, Reason: noStatusReason, Cause: noStatusReason}
 
 const noStatusReason = "the script has no status action"
 
@@ -226,7 +226,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	case a.Kind == agents.Heartbeat && r.Outcome == agents.Stopped:
 		if r.Reason == "" && out.lacksStatus() {
-			r.Inconclusive = true
+			r.Outcome = agents.Undetectable
 		}
 	}
 	return r
@@ -242,7 +242,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
-	if c.Adopt && (before.Inconclusive || said.printsUsage()) {
+	if c.Adopt && (before.Outcome == agents.Undetectable || said.printsUsage()) {
 		// A second start may do harm. A silent script is started anyway, because silence may mean "stopped".
 		return agents.Reportf(agents.Unmonitored, "%s has no status action, and is assumed to be running with the rest of its group", a.Path)
 	}
@@ -309,7 +309,7 @@ func (o statusOutput) isSilent() bool { return strings.TrimSpace(o.All) == "" }
 func (o statusOutput) printsUsage() bool { return strings.Contains(strings.ToLower(o.All), "usage") }
 
 // Stop runs the stop action. Whatever its exit code, the stop fails if the status is still "running", or is cut short.
-// If the status times out, the report is Inconclusive.
+// If the status times out, Stop returns Undetectable.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if reason := a.unusableReason(); reason != "" {
 		return agents.Missing("%s", diag.Own(reason))
@@ -326,9 +326,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	r, said := a.status(ctx, c)
 	switch {
 	case said.isCutShort && ctx.Err() != nil:
-		unverified := agents.Reportf(agents.Stopped, "cannot verify the stop: %s", r.Message())
-		unverified.Inconclusive = true
-		return unverified
+		return agents.Reportf(agents.Undetectable, "cannot verify the stop: %s", r.Message())
 	case said.isCutShort:
 		return agents.Fail("cannot verify the stop: %s", r.Message())
 	case r.Outcome == agents.Running:

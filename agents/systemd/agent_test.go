@@ -385,9 +385,12 @@ func TestAway(t *testing.T) {
 		}
 		go w.drop(time.Minute)
 		synctest.Wait()
-		for _, operation := range []func(context.Context, *agents.Call) agents.Report{a.Start, a.Stop, a.Monitor} {
-			r, took := try(operation)
-			expect(t, r, agents.Unable, "timed out after 10s", "systemd is not responding: connection refused")
+		for _, c := range []struct {
+			operation func(context.Context, *agents.Call) agents.Report
+			want      agents.Outcome
+		}{{a.Start, agents.Unable}, {a.Stop, agents.Unable}, {a.Monitor, agents.Unanswered}} {
+			r, took := try(c.operation)
+			expect(t, r, c.want, "timed out after 10s", "systemd is not responding: connection refused")
 			if took > 10*time.Second+cleanupTimeout {
 				t.Errorf("after %s", took)
 			}
@@ -528,7 +531,10 @@ func TestFoundRunning(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.put(&unit{ID: web, Active: "active"})
 		a := w.agent(t, "web")
-		r, _ := try(func(ctx context.Context, c *agents.Call) agents.Report { c.Probe = true; return a.Monitor(ctx, c) })
+		r, _ := try(func(ctx context.Context, c *agents.Call) agents.Report {
+			c.Purpose = agents.Probe
+			return a.Monitor(ctx, c)
+		})
 		expect(t, r, agents.Running)
 		if got := w.called(); got != "" {
 			t.Errorf("the probe calls: %s", got)

@@ -184,7 +184,7 @@ func TestSlowRestartByHand(t *testing.T) {
 		expect(t, r, agents.Soft, "activating")
 
 		probe := ownCall()
-		probe.Probe = true
+		probe.Purpose = agents.Probe
 		r, _ = tryOwn(t.Context(), w.agent(t, "web").Monitor, probe)
 		expect(t, r, agents.Failed, "activating")
 

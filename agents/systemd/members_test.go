@@ -40,7 +40,10 @@ func takes(t *testing.T, op func(context.Context, *agents.Call) agents.Report, w
 }
 
 func probe(a agents.Agent) func(context.Context, *agents.Call) agents.Report {
-	return func(ctx context.Context, c *agents.Call) agents.Report { c.Probe = true; return a.Monitor(ctx, c) }
+	return func(ctx context.Context, c *agents.Call) agents.Report {
+		c.Purpose = agents.Probe
+		return a.Monitor(ctx, c)
+	}
 }
 
 func TestMembers(t *testing.T) {

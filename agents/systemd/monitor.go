@@ -19,15 +19,15 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	defer t.close()
 	began := time.Now()
 	s, err := t.pollUntil(ctx, t.queryUnlessEnded, a.unit, func(s state) bool {
-		return s.isSettled() || c.Idle || s.hasEndedAsPlanned() || isRestartByHand(c, s) && time.Since(began) >= quickRestart
+		return s.isSettled() || c.Purpose.IsIdle() || s.hasEndedAsPlanned() || isRestartByHand(c, s) && time.Since(began) >= quickRestart
 	})
-	if err == nil && !c.Idle {
+	if err == nil && !c.Purpose.IsIdle() {
 		if report, isFinal := a.followPlan(ctx, t, c, &s); isFinal {
 			return report
 		}
 	}
 	switch {
-	case err == nil && !s.isSettled() && c.Idle:
+	case err == nil && !s.isSettled() && c.Purpose.IsIdle():
 		return agents.Reportf(agents.Running, "%s is %s", a.unit, s.describe())
 	case err == nil && !s.isSettled():
 		return agents.Reportf(agents.Soft, "%s is %s", a.unit, s.describe())
@@ -45,12 +45,12 @@ func (a *Agent) monitorWithMembers(ctx context.Context, t *session, c *agents.Ca
 	if err != nil {
 		return unanswered(err)
 	}
-	if !c.Idle {
+	if !c.Purpose.IsIdle() {
 		if report, isFinal := a.followPlanOfMembers(ctx, t, c, members); isFinal {
 			return report
 		}
 	}
-	if i := slices.IndexFunc(members, member.isUnsettled); i >= 0 && c.Idle {
+	if i := slices.IndexFunc(members, member.isUnsettled); i >= 0 && c.Purpose.IsIdle() {
 		return agents.Reportf(agents.Running, "%s: its member %s is %s", a.unit, diag.Own(members[i].ID), members[i].describe())
 	}
 	if err := t.settle(ctx, members); err != nil {
@@ -70,9 +70,7 @@ func (a *Agent) monitorWithMembers(ctx context.Context, t *session, c *agents.Ca
 // unanswered returns the report of a monitor to which systemd has not answered. That is neither a reason to stop a
 // resource, nor a proof that the resource is stopped.
 func unanswered(err error) agents.Report {
-	report := agents.Missing("%w", err)
-	report.Inconclusive = true
-	return report
+	return agents.Reportf(agents.Unanswered, "%w", err)
 }
 
 // monitorDown checks a resource none of whose units is active.
@@ -110,7 +108,7 @@ func (u *Units) findRemains(ctx context.Context, t *session, c *agents.Call, s s
 	switch {
 	case reason == "":
 		return agents.Report{}, false
-	case c.Idle, c.Probe && s.mayRemainOutside():
+	case c.Purpose.IsIdle(), c.Purpose == agents.Probe && s.mayRemainOutside():
 		return agents.Reportf(agents.Running, "%s", diag.Own(reason)), true
 	}
 	return agents.Fail("%s", diag.Own(reason)), true
@@ -122,8 +120,7 @@ const quickRestart = time.Second
 // isRestartByHand reports whether an administrator or an upgrade is restarting a unit that is neither up nor down. That is
 // not a failure within restartLimit, and a recovery would only interrupt the restart.
 func isRestartByHand(c *agents.Call, s state) bool {
-	expectedToRun := !c.Probe && !c.Idle
-	return expectedToRun && s.Job != 0 && s.changedWithin(restartLimit(c))
+	return c.Purpose == agents.CheckHealth && s.Job != 0 && s.changedWithin(restartLimit(c))
 }
 
 // restartLimit returns how long a restart by hand may take: the start timeout. If the unit's own timeouts apply, it may
@@ -146,13 +143,13 @@ func unsettledOutcome(c *agents.Call, s state) agents.Outcome {
 // monitorRunning checks a resource that is at least partly active. A resource that is expected to be stopped is
 // reported as Running whatever its health, so that this node stops the resource before another node starts it.
 func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, s state, members []member) agents.Report {
-	if c.Probe {
+	if c.Purpose == agents.Probe {
 		return agents.Report{Outcome: agents.Running}
 	}
-	if reason := a.deadMemberReason(ctx, c.Runner, members, time.Time{}); reason.Cause != "" && !c.Idle {
+	if reason := a.deadMemberReason(ctx, c.Runner, members, time.Time{}); reason.Cause != "" && !c.Purpose.IsIdle() {
 		return agents.Fail("%s: %s", a.unit, reason).Because(failureOfMembers(members))
 	}
-	if !s.isUp() && !c.Idle {
+	if !s.isUp() && !c.Purpose.IsIdle() {
 		detailed, err := t.inspect(ctx, a.unit)
 		if err != nil {
 			return unanswered(err)

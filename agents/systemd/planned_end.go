@@ -100,7 +100,7 @@ func (t *session) queryUnlessEnded(ctx context.Context, unit string) (state, err
 // state to active. It returns the monitor's report if the unit ends suspiciously early.
 func (a *Agent) followPlan(ctx context.Context, t *session, c *agents.Call, s *state) (report agents.Report, isFinal bool) {
 	switch shortRuns := a.units.history.countShortRuns(*s); {
-	case shortRuns >= maxShortRuns && !c.Probe:
+	case shortRuns >= maxShortRuns && c.Purpose != agents.Probe:
 		what := s.ID + " keeps exiting right after its start"
 		return agents.Fail("%s", a.describeFailure(ctx, c.Runner, what, *s, time.Time{})), true
 	case !s.hasEndedAsPlanned():

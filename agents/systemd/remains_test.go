@@ -14,7 +14,7 @@ import (
 
 func watching(a agents.Agent) func(context.Context, *agents.Call) agents.Report {
 	return func(ctx context.Context, c *agents.Call) agents.Report {
-		c.Idle, c.Watch = true, true
+		c.Purpose = agents.FindStray
 		return a.Monitor(ctx, c)
 	}
 }
@@ -91,9 +91,7 @@ func TestStandbyFindsUnsettledUnit(t *testing.T) {
 func TestStandbyWithoutAnswerFromSystemd(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.away = true
-		if r := takes(t, watching(w.agent(t, "db")), agents.Unable, 0); !r.Inconclusive {
-			t.Errorf("the unit counts as stopped: %+v", r)
-		}
+		takes(t, watching(w.agent(t, "db")), agents.Unanswered, 0)
 	})
 }
 

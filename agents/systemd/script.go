@@ -71,10 +71,10 @@ func (s *script) Start(ctx context.Context, c *agents.Call) agents.Report {
 // script's word that the service is stopped if systemd knows better.
 func (s *script) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r := s.Agent.Monitor(ctx, c)
-	if c.Probe && r.Outcome == agents.Running {
+	if c.Purpose == agents.Probe && r.Outcome == agents.Running {
 		s.hold(ctx, c, nil)
 	}
-	if r.Outcome != agents.Stopped || !c.Probe && !c.Idle {
+	if !r.Outcome.SeemsStopped() || c.Purpose == agents.CheckHealth {
 		return r
 	}
 
@@ -86,7 +86,7 @@ func (s *script) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	if !u.isSettled() {
 		outcome := agents.Failed // as for a unit, a stop follows such a probe
-		if c.Idle {
+		if c.Purpose.IsIdle() {
 			outcome = agents.Running
 		}
 		return agents.Reportf(outcome, "its unit %s is %s", diag.Own(s.unit), diag.Own(u.describe()))
@@ -203,7 +203,7 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t := s.units.session()
 	defer t.close()
 	r := s.stopAndRelease(ctx, t, c)
-	if r.Outcome != agents.Stopped {
+	if !r.Outcome.SeemsStopped() {
 		return r
 	}
 	u, known := s.inspectUnit(ctx, t)
@@ -247,7 +247,7 @@ func (s *script) stopAndRelease(ctx context.Context, t *session, c *agents.Call)
 	r := s.Agent.Stop(ctx, c)
 	end()
 	<-released
-	if r.Outcome != agents.Stopped {
+	if !r.Outcome.SeemsStopped() {
 		return r
 	}
 
