@@ -17,6 +17,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/resources/verdict"
 )
 
 // A resource's health check runs from its start to its stop. Only the agent says whether the resource is active on this
@@ -206,13 +207,14 @@ func (m *Manager) awaitCheck(
 	switch {
 	case err == nil:
 		c.warmup = max(time.Since(began), time.Millisecond)
-		return m.applyDirtyMark(op, started, reason)
+		m.updateMark(&verdict.Facts{Op: op}, started)
+		return started, reason
 	case c.health().Unable != "":
 		return api.Late, diag.Of(err) // no failure: the resource is stopped, and started again
 	case !errors.Is(context.Cause(ctx), errTimeout) || !isKnownToRun(started):
 		return api.Failed, diag.Of(err)
 	}
-	m.applyDirtyMark(op, started, reason)
+	m.updateMark(&verdict.Facts{Op: op}, started)
 	m.scheduleMonitor(firstMonitorDelay, op) // the resource may have exited since the agent was last asked
 	return api.Unhealthy, c.describeFailure()
 }

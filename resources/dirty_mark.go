@@ -12,18 +12,13 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/internal/diag"
+	"haven/resources/verdict"
 )
 
-// A dirtyMark records that a "stopped" status cannot be trusted. A resource without a usable
-// status reports "stopped" while it runs. Any script may be of that kind, so its state after
-// a failed start or stop is unknown too. The mark stays until a stop succeeds or the status
-// reports "running". It survives a daemon restart, but not a reboot.
+// A dirtyMark is the record of a verdict.Mark. It survives a daemon restart, but not a reboot.
 //
-// Other agents are marked only once a stop has failed, or a start or stop could not be ended. The resulting block ends
-// with a report of "stopped", which a restarted daemon must not make merely because the agent's status says so.
-//
-// A start that still waits for its check is recorded in the same way.
+// A script is marked before each start and stop, and so is any start that waits for its check. Other resources are
+// marked only afterwards; see verdict.MarkAfter.
 type dirtyMark struct {
 	Boot    string      `json:"boot"`
 	Action  api.Action  `json:"action"`            // the last start or stop
@@ -70,43 +65,38 @@ func (m *Manager) readDirtyMark(op protocol.Operation) (dirtyMark, error) {
 	return d, nil
 }
 
-// startWasInterrupted reports whether the resource's last start ended before its check had passed.
-func (m *Manager) startWasInterrupted(op protocol.Operation) bool {
-	if op.Resource.Check == nil {
-		return false
+// observeMark adds the resource's mark to the facts of a probe.
+func (m *Manager) observeMark(f *verdict.Facts) {
+	if !f.UsesHistory() {
+		return
 	}
-	d, _ := m.readDirtyMark(op) // an unreadable mark is no reason to restart a running resource
-	return d == dirtyMark{Boot: m.options.Boot, Action: api.Start}
+	switch d, err := m.readDirtyMark(f.Op); {
+	case err != nil:
+		f.MarkUnreadable = err
+	case d.Outcome == api.Unmonitored:
+		f.Mark = verdict.Unmonitored
+	case d != dirtyMark{}:
+		f.Mark = verdict.Incomplete(d.Action)
+	}
 }
 
-// applyDirtyMark corrects a probe's outcome if the resource is marked dirty, and updates the mark.
-func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, reason diag.Message) (api.Outcome, diag.Message) {
-	usesMark := op.Action == api.Probe && !op.Cleaned
+// updateMark records the mark that an operation has left.
+func (m *Manager) updateMark(f *verdict.Facts, outcome api.Outcome) {
+	mark, changes := verdict.MarkAfter(f, outcome)
 	switch {
-	case op.Action == api.Monitor:
-	// Monitors neither read nor change the mark.
-	case usesMark && outcome == api.Running && m.startWasInterrupted(op):
-		return api.Failed, diag.Message{Cause: "it is running, but its last start on this node ended before its check had passed"}
-	case usesMark && outcome == api.Stopped:
-		switch d, err := m.readDirtyMark(op); {
-		case err != nil:
-			return api.Failed, diag.Sprintf("its status is stopped, but the record of its last start or stop cannot be read: %v", err)
-		case d == dirtyMark{}:
-		case d.Outcome == api.Unmonitored:
-			return api.Unmonitored, diag.Message{Cause: "it was started on this node and has not been stopped since; it has no usable status"}
-		default:
-			return api.Failed, diag.Sprintf("its status is stopped, but its last %s on this node did not succeed", d.Action)
-		}
-	case outcome == api.Running, outcome == api.Soft, outcome == api.Stopped,
-		outcome == api.AddressInUse, outcome == api.Unable && op.Action == api.Start:
-		if err := unix.Unlink(m.dirtyMarkFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			m.options.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as running",
-				"group", op.Group, "resource", op.Resource.Name, "error", err)
-		}
-	case outcome == api.Unmonitored:
-		m.markDirty(op, outcome)
-	case outcome == api.Failed && op.Action == api.Stop, outcome == api.Unfinished && op.Action != api.Probe:
-		m.markDirty(op, "")
+	case !changes:
+	case mark == verdict.Clean:
+		m.clearDirtyMark(f.Op)
+	case mark == verdict.Unmonitored:
+		m.markDirty(f.Op, api.Unmonitored)
+	default:
+		m.markDirty(f.Op, "")
 	}
-	return outcome, reason
+}
+
+func (m *Manager) clearDirtyMark(op protocol.Operation) {
+	if err := unix.Unlink(m.dirtyMarkFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		m.options.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as running",
+			"group", op.Group, "resource", op.Resource.Name, "error", err)
+	}
 }

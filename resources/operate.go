@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
-	"strings"
 	"time"
 
 	"haven/agents"
@@ -15,6 +14,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/resources/verdict"
 )
 
 // operate runs one operation and returns its outcome. It first waits for standbyDone, if
@@ -30,7 +30,7 @@ func (m *Manager) operate(
 		}
 	}
 	if err := m.checkShortage(op); err != nil {
-		return api.NoResult, noResult(op, err)
+		return api.NoResult, verdict.WhyNoResult(op.Action, err)
 	}
 
 	call := &agents.Call{
@@ -73,7 +73,7 @@ func (m *Manager) operate(
 
 	err = m.prepareCall(op, found, key)
 	if process.IsShortage(err) {
-		return api.NoResult, noResult(op, err)
+		return api.NoResult, verdict.WhyNoResult(op.Action, err)
 	}
 	if err != nil {
 		return api.Unfinished, diag.Sprintf("%s on %s: %v", op.Action, m.options.Node, err)
@@ -238,7 +238,8 @@ func (m *Manager) detacher(group string, r config.Resource) func(ctx context.Con
 	}
 }
 
-// execute calls the agent in a new scope and returns the outcome.
+// execute calls the agent in a new scope, observes what else matters, and returns the outcome that verdict.Of makes of
+// it. Some observations end processes, or cost time, so each is made only if the facts before it leave the question open.
 func (m *Manager) execute(
 	ctx context.Context, op protocol.Operation, found agents.Found, call *agents.Call,
 ) (outcome api.Outcome, reason diag.Message) {
@@ -262,41 +263,34 @@ func (m *Manager) execute(
 	if _, isAddress := a.(agents.Expiring); isAddress { // the agents of addresses and routes run no program
 		report.Cause = report.Reason
 	}
+
+	f := &verdict.Facts{Op: op, Report: report}
 	service := serviceOf(&m.options, op, found)
 	service.remember(s, report.Outcome) // while the operation's own record still exists
-	outcome, reason = m.finishOperation(ctx, s, op, report, late)
-	if report.Outcome == agents.Undetectable && outcome == api.Stopped && service.needsVerifiedStop() {
-		outcome = api.Failed
-	}
-	outcome, reason = service.endAfterStop(ctx, s, outcome, reason)
-	shortage := s.noteShortage(report.Shortage)
-	outcome, reason = m.adjustForShortage(op, s, shortage, outcome, reason)
-	if s.refused != nil && outcome == api.Failed && !s.started() {
-		outcome = api.Unable
-		reason = diag.Of(s.refused)
-	}
-	outcome, reason = m.applyDirtyMark(op, outcome, reason)
-	outcome, reason = service.checkAfterProbe(outcome, reason)
-	if report.Outcome == agents.Undetectable || report.Outcome == agents.Unanswered {
-		outcome = inconclusiveOutcome(op, outcome)
-	}
-	if outcome == api.Failed && call.Lifetime != nil {
-		if _, err := call.Lifetime(); err != nil {
-			outcome = api.Late // the lease ended before the address could be armed
-		}
-	}
+	m.closeScope(ctx, s, f, late)
+	service.observeStop(ctx, s, f)
+	m.observeShortage(s, f)
+	observeStart(s, call, f)
+	m.observeMark(f)
+	service.observeProbe(f)
+
+	outcome, reason = verdict.Of(f)
+	m.updateMark(f, outcome)
 	return outcome, reason
 }
 
-// inconclusiveOutcome replaces the outcomes that would count as proof of a stop, if the agent is in doubt.
-func inconclusiveOutcome(op protocol.Operation, outcome api.Outcome) api.Outcome {
-	switch {
-	case outcome == api.Stopped && op.Foreign:
-		return api.Undetectable
-	case outcome == api.Unable && op.Idle:
-		return api.Unanswered
+// observeStart finds out whether a start has failed for a reason that lies with the node.
+func observeStart(s *scope, call *agents.Call, f *verdict.Facts) {
+	if f.Outcome() != api.Failed {
+		return
 	}
-	return outcome
+	if !s.started() {
+		f.Refused = s.refused
+	}
+	if call.Lifetime != nil {
+		_, err := call.Lifetime()
+		f.LeaseEnded = err != nil
+	}
 }
 
 // noteFailure calls Options.NoteFailure. ctx is that of the operation.
@@ -401,101 +395,4 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 		return report
 	}
 	return agents.Fail("unknown action %q", action)
-}
-
-// lingerTimeout is how long to wait for processes left by a probe or monitor.
-const lingerTimeout = time.Second
-
-// finishOperation closes the operation's scope and returns the final outcome. Only a successful
-// start may leave processes. Those of a failed operation are killed at once, those of a stop
-// at the deadline, and those of a monitor after one second.
-func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Operation,
-	report agents.Report, late <-chan agents.Report) (api.Outcome, diag.Message) {
-	outcome := api.Outcome(report.Outcome)
-	switch outcome {
-	case api.Undetectable:
-		outcome = api.Stopped
-	case api.Unanswered:
-		outcome = api.Unable
-	}
-	reason := report.Message()
-	if !report.Outcome.Valid() {
-		outcome = api.Failed
-		reason = diag.Sprintf("the agent returned the unknown state %q", report.Outcome)
-	}
-
-	started := op.Action == api.Start && (outcome == api.Running || outcome == api.Unmonitored)
-	failed := outcome == api.Failed || outcome == api.Unfinished
-	var err error
-	switch {
-	case late != nil:
-		err = s.kill()
-		outcome = api.Unfinished
-		reason = diag.Sprintf("the agent was still running %s after its timeout (%v)", returnTimeout, context.Cause(ctx))
-	case started && ctx.Err() == nil:
-		s.close()
-		return outcome, reason
-	case op.Action == api.Start || failed:
-		if !failed && outcome != api.AddressInUse && outcome != api.Unable {
-			outcome = api.Failed
-			reason = diag.Sprintf("the start completed too late: %v", context.Cause(ctx))
-		}
-		err = s.kill()
-	default:
-		var killed []process.Process
-		killed, err = m.drain(ctx, s, op)
-		if len(killed) > 0 && op.Action == api.Stop {
-			outcome = api.Failed
-			reason = diag.Sprintf("killed processes that were still running when the stop timed out: %s", diag.Own(describeProcesses(killed)))
-		}
-	}
-
-	verdictStands := outlivesStuckProgram(op.Action, outcome, err)
-	_ = s.noteShortage(err)
-	if err != nil || late != nil {
-		// Keep the record, so that the next daemon ends the operation.
-		m.addLeftover(operationKey(op), leftover{
-			scope:    s.Processes(),
-			record:   s.record,
-			returned: late,
-			readOnly: verdictStands,
-		})
-	} else {
-		s.close()
-	}
-	if err == nil || verdictStands {
-		return outcome, reason
-	}
-	reason.Cause = strings.TrimPrefix(reason.Cause+"; "+whyUnfinished(err), "; ")
-	return api.Unfinished, reason
-}
-
-// outlivesStuckProgram reports whether an outcome is valid although a program of its operation cannot be killed. A probe
-// or monitor changes nothing, so such a program cannot undo what the agent has concluded without it.
-func outlivesStuckProgram(action api.Action, outcome api.Outcome, killErr error) bool {
-	isConclusive := outcome != api.Failed && outcome != api.Unfinished
-	return isReadOnly(action) && isConclusive && errors.As(killErr, new(*unkillableError))
-}
-
-// whyUnfinished describes a failure to end the processes of an operation.
-func whyUnfinished(err error) string {
-	if left, ok := errors.AsType[*unkillableError](err); ok {
-		return left.Error()
-	}
-	return "cannot check whether its processes have exited: " + err.Error()
-}
-
-// drain waits for the processes that an operation has left, and returns those it had to kill.
-func (m *Manager) drain(ctx context.Context, s *scope, op protocol.Operation) ([]process.Process, error) {
-	if op.Action != api.Stop {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, lingerTimeout)
-		defer cancel()
-	}
-	killed, err := s.drain(ctx)
-	if len(killed) > 0 {
-		m.options.Log.Warn("killed processes that an operation had left running", "action", op.Action,
-			"group", op.Group, "resource", op.Resource.Name, "processes", describeProcesses(killed))
-	}
-	return killed, err
 }

@@ -15,6 +15,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/resources/verdict"
 )
 
 // A service is the processes that the starts of a script, an OCF agent or a command have left running. Such an agent
@@ -65,16 +66,6 @@ func (s *service) load() (serviceRecord, error) {
 // isAbsent reports whether an error means that a file does not exist, and not that it cannot be read.
 func isAbsent(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) }
 
-// needsVerifiedStop reports whether the operation stops a service that may have been active since its last stop. For any
-// other service the exit code of the stop is enough, so that a status that hangs on a standby does not block the group.
-func (s *service) needsVerifiedStop() bool {
-	if s == nil || s.op.Action != api.Stop {
-		return false
-	}
-	r, err := s.load()
-	return err != nil || r.Boot != ""
-}
-
 // remember records that the service is running, and after a start also its processes.
 func (s *service) remember(operation *scope, outcome agents.Outcome) {
 	running := outcome == agents.Running || outcome == agents.Unmonitored
@@ -112,19 +103,23 @@ func processesOfStart(start *scope) process.Scope {
 	return processes
 }
 
-// endAfterStop ends the processes that a successful stop has missed, and returns the final outcome. The processes may
-// be shutting down already, so they get SIGTERM and a quarter of the remaining time before SIGKILL.
-func (s *service) endAfterStop(
-	ctx context.Context, stop *scope, outcome api.Outcome, reason diag.Message,
-) (api.Outcome, diag.Message) {
-	if s == nil || s.op.Action != api.Stop || outcome != api.Stopped {
-		return outcome, reason
+// observeStop adds to the facts of a stop whether the service has been active. If the stop has succeeded, observeStop
+// ends the processes that it has missed. The processes may be shutting down already, so they get SIGTERM and a quarter
+// of the remaining time before SIGKILL.
+func (s *service) observeStop(ctx context.Context, stop *scope, f *verdict.Facts) {
+	if s == nil || s.op.Action != api.Stop {
+		return
+	}
+	r, err := s.load()
+	f.WasActive = err != nil || r.Boot != ""
+	if f.Outcome() != api.Stopped {
+		return
+	}
+	if err != nil {
+		f.Survivors = diag.Sprintf("cannot check whether its processes have exited: %v", err)
+		return
 	}
 
-	r, err := s.load()
-	if err != nil {
-		return api.Unfinished, diag.Sprintf("cannot check whether its processes have exited: %v", err)
-	}
 	grace, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/4)
 	defer cancel()
 	for _, processes := range r.Starts {
@@ -137,36 +132,41 @@ func (s *service) endAfterStop(
 		}
 		if err != nil {
 			_ = stop.noteShortage(err)
-			return api.Unfinished, diag.Sprintf("cannot end the processes that are still running after its stop: %v", err)
+			f.Survivors = diag.Sprintf("cannot end the processes that are still running after its stop: %v", err)
+			return
 		}
 	}
 	_ = os.Remove(s.path) // a stale record only costs a search
-	return outcome, reason
 }
 
-// checkAfterProbe turns a probe's "stopped" into a failure while processes remain, so that a stop comes before the next
-// start. The main process may have died between two daemons, or in maintenance.
-func (s *service) checkAfterProbe(outcome api.Outcome, reason diag.Message) (api.Outcome, diag.Message) {
-	if s == nil || s.op.Action != api.Probe || s.op.Cleaned || outcome != api.Stopped {
-		return outcome, reason
+// observeProbe looks for the processes of a service that a probe has found stopped, and adds them to the facts. The main
+// process may have died between two daemons, or in maintenance.
+func (s *service) observeProbe(f *verdict.Facts) {
+	if s == nil || !f.UsesHistory() {
+		return
+	}
+	if outcome := f.Outcome(); outcome != api.Stopped && outcome != api.Undetectable {
+		return
 	}
 
 	r, err := s.load()
 	if err != nil {
-		return api.Failed, diag.Sprintf("its status is stopped, but the record of its processes cannot be read: %v", err)
+		f.Remains = diag.Sprintf("its status is stopped, but the record of its processes cannot be read: %v", err)
+		return
 	}
 	for _, processes := range r.Starts {
 		left, err := processes.Members()
 		if err != nil {
-			return api.NoResult, noResult(s.op, err)
+			f.RemainsUnlisted = err
+			return
 		}
 		if len(left) > 0 {
-			return api.Failed, diag.Sprintf("its status is stopped, but its processes are still running, including %s",
+			f.Remains = diag.Sprintf("its status is stopped, but its processes are still running, including %s",
 				diag.Own(left[0].String()))
+			return
 		}
 	}
 	_ = os.Remove(s.path)
-	return outcome, reason
 }
 
 func idsOf(list []process.Process) []process.ID {

@@ -14,9 +14,9 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/problem"
+	"haven/resources/verdict"
 )
 
 // Without a free descriptor or process, an agent's answer says nothing about its resource: a status
@@ -164,40 +164,39 @@ func (m *Manager) spareDescriptors(op protocol.Operation) error {
 	return err
 }
 
-// adjustForShortage replaces an outcome that may be due to a shortage. cause is the shortage that the agent or
-// one of its programs has encountered, or nil.
-func (m *Manager) adjustForShortage(
-	op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason diag.Message,
-) (api.Outcome, diag.Message) {
-	var nodeShortage error
-	if outcome == api.Running || outcome == api.Soft || outcome == api.AddressInUse {
-		cause = nil // a shortage cannot cause these outcomes
-	} else {
-		nodeShortage = m.spareDescriptors(op)
-		if nodeShortage == nil && (cause != nil || s.started()) {
-			nodeShortage = process.CheckFork()
-		}
+// observeShortage adds to the facts a shortage that the agent, one of its programs or the node has met.
+func (m *Manager) observeShortage(s *scope, f *verdict.Facts) {
+	var own, node error
+	if !f.RulesOutShortage() {
+		own = s.noteShortage(f.Report.Shortage)
+		node = m.testNode(f.Op, s, own)
 	}
-	if nodeShortage == nil && errors.Is(cause, unix.ENOSPC) {
-		nodeShortage = process.CheckDiskSpace(m.options.Dir)
+	tries := m.shortages.count(f.Op, node == nil && own != nil)
+	if node != nil {
+		m.recordShortageTest(node)
+	}
+	f.Shortage = cmp.Or(own, node)
+	if f.Shortage == nil {
+		return
 	}
 
-	tries := m.shortages.count(op, nodeShortage == nil && cause != nil)
-	switch {
-	case nodeShortage != nil:
-		m.recordShortageTest(nodeShortage)
-	case cause == nil, tries > maxShortageRetries && outcome == api.Unfinished:
-		return outcome, reason
-	case tries > maxShortageRetries:
-		return api.Failed, cmp.Or(reason, diag.Of(cause))
+	f.ShortagePersists = tries > maxShortageRetries
+	f.NothingDone = f.Op.Action == api.Start && !s.started() && m.onlyRunsPrograms(f.Op)
+	if f.Outcome() == api.Late {
+		_ = process.Pause(m.base, shortageInterval) // the core would start again at once
 	}
+}
 
-	reason = noResult(op, cmp.Or(cause, nodeShortage))
-	if op.Action == api.Start && (s.started() || !m.onlyRunsPrograms(op)) {
-		_ = process.Pause(m.base, shortageInterval)
-		return api.Late, reason // the start may be partly done, so the resource is stopped first
+// testNode returns the shortage of the whole node after an operation. own is the operation's shortage, or nil.
+func (m *Manager) testNode(op protocol.Operation, s *scope, own error) error {
+	err := m.spareDescriptors(op)
+	if err == nil && (own != nil || s.started()) {
+		err = process.CheckFork()
 	}
-	return api.NoResult, reason
+	if err == nil && errors.Is(own, unix.ENOSPC) {
+		err = process.CheckDiskSpace(m.options.Dir)
+	}
+	return err
 }
 
 // count records whether an operation has hit a shortage of its own, and returns how often in a row it has.
@@ -217,10 +216,6 @@ func (s *shortages) count(op protocol.Operation, own bool) int {
 func (m *Manager) onlyRunsPrograms(op protocol.Operation) bool {
 	found, err := m.options.Registry.Find(op.Resource.Agent)
 	return err == nil && isExternal(found)
-}
-
-func noResult(op protocol.Operation, err error) diag.Message {
-	return diag.Sprintf("its %s operation returned no result and will be retried: %v", op.Action, err)
 }
 
 // shortageScope is a scope that remembers a shortage, even if the agent ignores the error.

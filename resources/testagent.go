@@ -17,6 +17,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/resources/verdict"
 )
 
 // TestAgent runs one operation outside any cluster and returns its outcome and the output of the agent's programs. An
@@ -79,7 +80,7 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 	call.Runner = tee
 	call.Log = m.options.Log
 	call.Lifetime = func() (time.Duration, error) { return time.Minute, nil }
-	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}
+	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout, Foreign: call.Foreign}
 	call.Purpose = purposeOf(op)
 	r.OwnStartTimeout = r.OwnStartTimeout || r.StartTimeout == 0 // the resource may come from the command line
 	r.OwnStopTimeout = r.OwnStopTimeout || r.StopTimeout == 0
@@ -89,12 +90,11 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 	report, late := m.call(ctx, found.Agent, action, call)
 	t := trial{scope: s}
 	if late == nil && (action == api.Probe || action == api.Monitor) {
-		t.lingering, _ = m.drain(ctx, s, op) // finishOperation reports the processes that survive
+		t.lingering, _ = m.drain(ctx, s, op) // closeScope reports the processes that survive
 	}
-	outcome, reason := m.finishOperation(ctx, s, op, report, late)
-	if outcome == api.Stopped && call.Foreign && report.Outcome == agents.Undetectable {
-		outcome = api.Undetectable
-	}
+	facts := &verdict.Facts{Op: op, Report: report}
+	m.closeScope(ctx, s, facts, late)
+	outcome, reason := verdict.Of(facts)
 	t.outcome = outcome
 	t.output = tee.text.String()
 	if outcome == api.Failed || outcome == api.Unfinished || outcome == api.Unable {

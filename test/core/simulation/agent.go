@@ -5,9 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/resources/verdict"
 )
 
 // actualState is the actual state of a resource.
@@ -61,10 +63,7 @@ type resource struct {
 
 	ran bool // it ran here, and no daemon has seen it stopped since
 
-	// distrust is the reason why a probe distrusts a "stopped" status, as package
-	// resources records it: Unmonitored, or Unfinished after a failed stop or a
-	// script's failed start. Empty: no doubt.
-	distrust api.Outcome
+	mark verdict.Mark // as package resources records it
 }
 
 // isScript reports whether the agent is a script, whose status may be unusable.
@@ -176,6 +175,7 @@ type operation struct {
 	outcome    api.Outcome
 	effect     actualState // the resource's state afterwards
 	reason     string
+	answer     agents.Outcome // of a probe or monitor, before the daemon has judged it
 
 	overlapsRehearsal bool // it may have seen the processes in a sandbox
 }
@@ -484,19 +484,29 @@ func (o *operation) finishCheck() {
 		}
 		r.falselyRunning = r.falselyRunning || t.alwaysRunning && o.outcome == api.Running
 	}
-	o.distrustProbe()
-	o.admitDoubt()
+	o.judgeAnswer()
 }
 
-// admitDoubt replaces the outcomes that would count as proof of a stop, if the agent cannot know.
-func (o *operation) admitDoubt() {
+// judgeAnswer turns the agent's answer to a probe or monitor into its outcome, by the rules of the real daemon.
+func (o *operation) judgeAnswer() {
 	t := o.r.faults()
-	if o.op.Idle && o.outcome == api.Unable && t.unanswered {
-		o.outcome = api.Unanswered
+	o.answer = agents.Outcome(o.outcome)
+	switch {
+	case !o.answer.Valid():
+		return // the outcome is that of the resource's check
+	case o.answer == agents.Unable && t.unanswered:
+		o.answer = agents.Unanswered
+	case o.answer == agents.Stopped && t.noStatus:
+		o.answer = agents.Undetectable
 	}
-	if o.op.Foreign && o.outcome == api.Stopped && t.noStatus {
-		o.outcome = api.Undetectable
-	}
+	outcome, reason := verdict.Of(o.facts())
+	o.outcome = outcome
+	o.reason = reason.String()
+}
+
+// facts returns what the daemon has observed of the operation.
+func (o *operation) facts() *verdict.Facts {
+	return &verdict.Facts{Op: o.op, Report: agents.Report{Outcome: o.answer, Reason: o.reason, Cause: o.reason}, Mark: o.r.mark}
 }
 
 // monitor returns what the resource's agent would report now.
@@ -524,21 +534,6 @@ func (r *resource) monitor() monitorResult {
 		return r.volumeCopy().monitor()
 	}
 	return monitorResult{outcome: api.Running}
-}
-
-// distrustProbe overrides a probe's "stopped" if the result of the last start or stop is uncertain.
-func (o *operation) distrustProbe() {
-	if o.op.Action == api.Probe && o.outcome == api.Stopped && !o.op.Cleaned {
-		switch o.r.distrust {
-		case "":
-		case api.Unmonitored:
-			o.outcome = api.Unmonitored
-			o.reason = "it was started on this node and has not been stopped since"
-		default:
-			o.outcome = api.Failed
-			o.reason = "its last start or stop did not end well"
-		}
-	}
 }
 
 // applyEffect applies the operation's effect.
@@ -652,7 +647,7 @@ func (o *operation) deliverResult(outcome api.Outcome, reason string) {
 // distrustStatus marks the result of a script's start or stop as unknown.
 func (r *resource) distrustStatus() {
 	if r.isScript() {
-		r.distrust = api.Unfinished
+		r.mark = verdict.Incomplete(r.op.op.Action)
 	}
 }
 
@@ -661,7 +656,7 @@ func (r *resource) recordResult(o *operation) {
 	if (o.outcome == api.Stopped || o.outcome == api.Undetectable) && o.op.Action != api.Monitor {
 		r.ran = false
 	}
-	r.recordDistrust(o)
+	r.updateMark(o)
 	switch o.op.Action {
 	case api.Monitor:
 		if o.outcome == api.Failed {
@@ -682,16 +677,14 @@ func (r *resource) recordResult(o *operation) {
 	r.expired = missedByProbe || r.expired && !(r.knownRunning && r.state == stateRunning)
 }
 
-// recordDistrust records whether the daemon believes the resource's status after an operation.
-func (r *resource) recordDistrust(o *operation) {
-	switch {
-	case o.op.Action == api.Monitor:
-	case o.outcome == api.Unmonitored:
-		r.distrust = o.outcome
-	case o.outcome == api.Running, o.outcome == api.Soft, o.outcome == api.Unhealthy, o.outcome == api.Stopped, o.outcome == api.AddressInUse:
-		r.distrust = ""
-	case o.outcome == api.Failed && o.op.Action == api.Stop, o.outcome == api.Unfinished && o.op.Action != api.Probe:
-		r.distrust = api.Unfinished
+// updateMark records whether the daemon believes the resource's status after an operation.
+func (r *resource) updateMark(o *operation) {
+	outcome := o.outcome
+	if outcome == api.Unhealthy {
+		outcome = api.Running // the agent has started it
+	}
+	if mark, changes := verdict.MarkAfter(o.facts(), outcome); changes {
+		r.mark = mark
 	}
 }
 
