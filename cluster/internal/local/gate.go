@@ -107,7 +107,9 @@ func (lg *localGroup) isAskedToProbe() bool { return lg.probeRequest.start != ""
 func (ln *Node) recordProbe(b *batch, lr *localResource, ev protocol.Result) {
 	lg := b.group
 	inDoubt := ln.leavesDoubt(lg, lr, ev)
-	lr.inDoubt = inDoubt && lr.phase == resourceStopped
+	if ev.Outcome != api.NoResult { // a rehearsal or a shortage was in the way, and the monitor itself may be sound
+		lr.inDoubt = inDoubt && lr.phase == resourceStopped
+	}
 	isFound := ev.Outcome.CountsAsRunning()
 	switch {
 	case lg.start != "" && !isFound, inDoubt && lg.inMaintenance:

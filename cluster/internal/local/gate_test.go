@@ -59,6 +59,15 @@ func TestAProbeThatFindsTheResourceEndsTheDoubt(t *testing.T) {
 	f.wantCannotProbe(false)
 }
 
+func TestAMonitorWithoutAResultTellsNothing(t *testing.T) {
+	f := newStandby(t)
+	f.probeFor(f.group, "start")
+	f.answer(api.Monitor, api.NoResult)
+	if r := f.reportOf(f.group); r.ProbedFor != "" || r.CannotProbe {
+		t.Errorf("without a result: %+v", r)
+	}
+}
+
 func TestAFailedServiceIsNoDoubt(t *testing.T) {
 	f := newStandby(t)
 	f.logged.Owner = "n1"
