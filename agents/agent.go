@@ -269,7 +269,7 @@ type Metadata struct {
 	Replaces []string
 	Summary  string // one line
 	Usage    string // its syntax in a group's line
-	Params   []Param
+	Params   Params
 	Timing   Timing
 
 	Address   bool // an IP address with a kernel lifetime
@@ -307,11 +307,3 @@ type Metadata struct {
 // accepts this parameter. Agents name files and devices after the instance, so a resource that comes from Pacemaker
 // keeps its old instance name.
 const InstanceParameter = "OCF_RESOURCE_INSTANCE"
-
-// Param describes one parameter.
-type Param struct {
-	Name     string
-	Default  string // empty: none
-	Required bool
-	Doc      string
-}

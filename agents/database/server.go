@@ -27,7 +27,7 @@ type Dialect struct {
 	// to nothing.
 	IdleBytes uint64
 	// Params are the parameters that only this dialect takes.
-	Params []agents.Param
+	Params agents.Params
 	// Open returns the server of an instance. It touches nothing, so it works for a server that is not installed.
 	Open func(Instance) Server
 }

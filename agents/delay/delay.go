@@ -4,10 +4,8 @@ package delay
 
 import (
 	"context"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
@@ -22,6 +20,12 @@ type Agent struct {
 	Dir string
 }
 
+var params = agents.Params{
+	{Name: "startdelay", Default: "10", Doc: "start delay in seconds; fractions are allowed"},
+	{Name: "stopdelay", Default: "startdelay", Doc: "stop delay in seconds"},
+	{Name: "mondelay", Default: "0", Doc: "monitor delay in seconds"},
+}
+
 // Metadata describes the agent.
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return agents.Metadata{
@@ -29,12 +33,8 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Summary:  "adds a delay to start and stop",
 		Usage:    "Delay[::start[::stop[::status]]]",
 		Provides: config.ProvidesNothing,
-		Params: []agents.Param{
-			{Name: "startdelay", Default: "10", Doc: "start delay in seconds; fractions are allowed"},
-			{Name: "stopdelay", Default: "startdelay", Doc: "stop delay in seconds"},
-			{Name: "mondelay", Default: "0", Doc: "monitor delay in seconds"},
-		},
-		Timing: timing(r),
+		Params:   params,
+		Timing:   timing(r),
 	}
 }
 
@@ -42,29 +42,23 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 type durations struct{ start, stop, monitor time.Duration }
 
 func parseDelays(r config.Resource) (durations, error) {
-	names := []string{"startdelay", "stopdelay", "mondelay"}
-	values := make([]string, len(names))
-	if len(r.Args) > len(names) {
+	if len(r.Args) > len(params) {
 		return durations{}, diag.Errorf("delay takes at most three arguments, got %d", len(r.Args))
 	}
-	copy(values, r.Args)
-	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
-		i := slices.Index(names, name)
-		if i < 0 {
-			return durations{}, diag.Errorf("delay: unknown parameter %q; known: startdelay, stopdelay, mondelay", name)
-		}
-		values[i] = r.Params[name]
+	if name, found := params.Unknown(r.Params); found {
+		return durations{}, diag.Errorf("delay: unknown parameter %q; known: %s", name, diag.Own(params.Names()))
 	}
 
-	start, err := parseSeconds(names[0], values[0], 10*time.Second)
+	given := params.Given(r)
+	start, err := parseSeconds("startdelay", given, 10*time.Second)
 	if err != nil {
 		return durations{}, err
 	}
-	stop, err := parseSeconds(names[1], values[1], start)
+	stop, err := parseSeconds("stopdelay", given, start)
 	if err != nil {
 		return durations{}, err
 	}
-	monitor, err := parseSeconds(names[2], values[2], 0)
+	monitor, err := parseSeconds("mondelay", given, 0)
 	if err != nil {
 		return durations{}, err
 	}
@@ -72,7 +66,8 @@ func parseDelays(r config.Resource) (durations, error) {
 }
 
 // parseSeconds parses the value of the named parameter. It returns fallback for an empty value.
-func parseSeconds(name, value string, fallback time.Duration) (time.Duration, error) {
+func parseSeconds(name string, given map[string]string, fallback time.Duration) (time.Duration, error) {
+	value := given[name]
 	if value == "" {
 		return fallback, nil
 	}

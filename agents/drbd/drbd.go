@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -53,19 +52,21 @@ var (
 	_ agents.Diagnoser        = (*Agent)(nil)
 )
 
+var params = agents.Params{
+	{Name: "resource", Default: "all",
+		Doc: "the name of the resource in drbd.conf, which can also be given as the argument; all means every resource"},
+	{Name: "connect_wait", Default: "5s",
+		Doc: "how long to wait for the peer, whose data may be newer, if the resource has not connected since it came up"},
+}
+
 // Metadata describes the agent.
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     "drbddisk",
-		Summary:  "a DRBD resource that is Primary on the node that runs the group",
-		Usage:    "drbddisk[::resource]",
-		Replaces: []string{"drbd"},
-		Params: []agents.Param{
-			{Name: "resource", Default: "all",
-				Doc: "the name of the resource in drbd.conf, which can also be given as the argument; all means every resource"},
-			{Name: "connect_wait", Default: "5s",
-				Doc: "how long to wait for the peer, whose data may be newer, if the resource has not connected since it came up"},
-		},
+		Name:         "drbddisk",
+		Summary:      "a DRBD resource that is Primary on the node that runs the group",
+		Usage:        "drbddisk[::resource]",
+		Replaces:     []string{"drbd"},
+		Params:       params,
 		Timing:       agents.Timing{Start: 60 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 		Exclusive:    true,
 		Claims:       []string{"drbddisk::" + cmp.Or(Resource(r), "all")},
@@ -92,46 +93,33 @@ type definition struct {
 	connectWait time.Duration
 }
 
-func parseDefinition(r config.Resource) (definition, error) {
-	d := definition{connectWait: 5 * time.Second}
-	if len(r.Args) > 1 {
+func parseDefinition(r config.Resource) (d definition, err error) {
+	named, isNamed := r.Params["resource"]
+	switch {
+	case len(r.Args) > 1:
 		return d, diag.Errorf("drbddisk: takes the name of one resource, got %q; write drbddisk::%s for each", r.Args, r.Args[0])
-	}
-	name := ""
-	if len(r.Args) == 1 {
-		name = r.Args[0]
-		if name == "" {
-			return d, errors.New(`drbddisk: the name of the resource after "::" is empty`)
-		}
-	}
-
-	if v, ok := r.Params["resource"]; ok {
-		if name != "" {
-			return d, diag.Errorf("drbddisk: given both the argument %q and resource = %q", name, v)
-		}
-		if v == "" {
-			return d, errors.New(`drbddisk: resource = "" is empty`)
-		}
-		name = v
-	}
-	if v, ok := r.Params["connect_wait"]; ok {
-		wait, err := time.ParseDuration(v)
-		if err != nil || wait < 0 {
-			return d, diag.Errorf("drbddisk: connect_wait = %q: expected a duration such as 5s", v)
-		}
-		d.connectWait = wait
-	}
-	for _, key := range slices.Sorted(maps.Keys(r.Params)) {
-		v := r.Params[key]
-		if key != "resource" && key != "connect_wait" {
-			return d, diag.Errorf("drbddisk: %s = %q: unknown parameter; known: resource, connect_wait", key, v)
-		}
+	case len(r.Args) == 1 && r.Args[0] == "":
+		return d, errors.New(`drbddisk: the name of the resource after "::" is empty`)
+	case len(r.Args) == 1 && isNamed:
+		return d, diag.Errorf("drbddisk: given both the argument %q and resource = %q", r.Args[0], named)
+	case isNamed && named == "":
+		return d, errors.New(`drbddisk: resource = "" is empty`)
 	}
 
-	if name != "" && !isValidName(name) {
+	values := params.Bind(r)
+	d.connectWait, err = time.ParseDuration(values["connect_wait"])
+	if err != nil || d.connectWait < 0 {
+		return d, diag.Errorf("drbddisk: connect_wait = %q: expected a duration such as 5s", values["connect_wait"])
+	}
+	if key, found := params.Unknown(r.Params); found {
+		return d, diag.Errorf("drbddisk: %s = %q: unknown parameter; known: %s", key, r.Params[key], diag.Own(params.Names()))
+	}
+
+	name := values["resource"]
+	if !isValidName(name) {
 		return d, diag.Errorf("drbddisk: %q is not a valid DRBD resource name", name)
 	}
-	if name != "" && name != "all" {
+	if name != "all" {
 		d.names = []string{name}
 	}
 	return d, nil

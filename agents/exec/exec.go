@@ -42,6 +42,16 @@ var (
 	_ agents.ProcessOwner = (*Agent)(nil)
 )
 
+var params = agents.Params{
+	{Name: "command", Required: true,
+		Doc: "a shell command that stays in the foreground; not needed if the group's line names the program"},
+	{Name: "user", Doc: "user to run the command as; default: the daemon's user"},
+	{Name: "directory", Default: "/", Doc: "working directory of the command"},
+	{Name: "settle", Default: "100ms", Doc: "how long the command must stay alive for the start to succeed"},
+	{Name: "stop_wait", Default: "half of the stop timeout", Doc: "time between SIGTERM and SIGKILL"},
+	{Name: "log", Default: "RUNDIR/exec/GROUP+RESOURCE.log", Doc: "the file for the output; it is truncated when it exceeds 4 MiB"},
+}
+
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
@@ -49,16 +59,8 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Summary:  "runs and monitors one foreground command",
 		Usage:    "exec::/path/of/program[::argument…]",
 		Provides: config.ProvidesInterfaces,
-		Params: []agents.Param{
-			{Name: "command", Required: true,
-				Doc: "a shell command that stays in the foreground; not needed if the group's line names the program"},
-			{Name: "user", Doc: "user to run the command as; default: the daemon's user"},
-			{Name: "directory", Default: "/", Doc: "working directory of the command"},
-			{Name: "settle", Default: "100ms", Doc: "how long the command must stay alive for the start to succeed"},
-			{Name: "stop_wait", Default: "half of the stop timeout", Doc: "time between SIGTERM and SIGKILL"},
-			{Name: "log", Default: "RUNDIR/exec/GROUP+RESOURCE.log", Doc: "the file for the output; it is truncated when it exceeds 4 MiB"},
-		},
-		Timing: agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
+		Params:   params,
+		Timing:   agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 	}
 }
 
@@ -117,7 +119,7 @@ func (d *definition) set(name, v string) error {
 	case "stop_wait":
 		d.stopWait, err = parseDuration(v)
 	default:
-		err = diag.New("unknown parameter; known: command, user, directory, settle, stop_wait, log")
+		err = diag.New("unknown parameter; known: " + params.Names())
 	}
 	return err
 }

@@ -51,6 +51,22 @@ func New() *Agent {
 	return &Agent{Proc: "/proc", Sys: "/sys", Etc: "/etc", Dir: "/run/haven/filesystem", Path: filepath.SplitList(process.Path)}
 }
 
+var params = agents.Params{
+	{Name: "device", Required: true,
+		Doc: "a path, LABEL=… (-L…), UUID=… (-U…), PARTLABEL=…, PARTUUID=…, server:/path, //server/share, an image file, or the directory to bind"},
+	{Name: "directory", Required: true, Doc: "the mount point; Haven creates it, but not its parent"},
+	{Name: "fstype", Default: "auto", Doc: "ext4, xfs, btrfs, nfs, cifs, tmpfs, bind, or any other type that the kernel supports"},
+	{Name: "options", Doc: "comma-separated mount options"},
+	{Name: "fsck", Default: "auto",
+		Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which skips a clean file system; force: full check; no: never check"},
+	{Name: "check", Default: "mounted",
+		Doc: "with writable, the monitor tests writes even if that needs a visible file, as on NFS and CIFS"},
+	{Name: "kill", Default: "yes",
+		Doc: "with no, a stop does not kill the processes that use the mount, but waits for them until it times out"},
+	{Name: "stop_wait", Default: "5s",
+		Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; by default at most half of the stop timeout"},
+}
+
 // Metadata describes the agent. A resource on a device or image is exclusive, and claims the
 // device and the directory.
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
@@ -60,22 +76,8 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Usage:    "Filesystem::device::directory[::fstype[::options]]",
 		Provides: config.ProvidesMount,
 		// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
-		FaultsFollow: true,
-		Params: []agents.Param{
-			{Name: "device", Required: true,
-				Doc: "a path, LABEL=… (-L…), UUID=… (-U…), PARTLABEL=…, PARTUUID=…, server:/path, //server/share, an image file, or the directory to bind"},
-			{Name: "directory", Required: true, Doc: "the mount point; Haven creates it, but not its parent"},
-			{Name: "fstype", Default: "auto", Doc: "ext4, xfs, btrfs, nfs, cifs, tmpfs, bind, or any other type that the kernel supports"},
-			{Name: "options", Doc: "comma-separated mount options"},
-			{Name: "fsck", Default: "auto",
-				Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which skips a clean file system; force: full check; no: never check"},
-			{Name: "check", Default: "mounted",
-				Doc: "with writable, the monitor tests writes even if that needs a visible file, as on NFS and CIFS"},
-			{Name: "kill", Default: "yes",
-				Doc: "with no, a stop does not kill the processes that use the mount, but waits for them until it times out"},
-			{Name: "stop_wait", Default: "5s",
-				Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; by default at most half of the stop timeout"},
-		},
+		FaultsFollow:    true,
+		Params:          params,
 		Timing:          agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
 		Exclusive:       true,
 		ReportsProgress: true,

@@ -55,7 +55,8 @@ var paramAliases = map[string]string{"run_fsck": "fsck", "force_unmount": "kill"
 // then; the remaining holders are mostly an operator's programs.
 const defaultStopWait = 5 * time.Second
 
-const knownParams = "device, directory, fstype, options, fsck, check, kill, stop_wait"
+// maxArgs is how many of the parameters a group's line can give as arguments.
+const maxArgs = 4
 
 // parseDefinition parses the arguments and parameters of a resource.
 func parseDefinition(r config.Resource) (definition, error) {
@@ -65,12 +66,11 @@ func parseDefinition(r config.Resource) (definition, error) {
 	}
 
 	values := map[string]string{}
-	argNames := []string{"device", "directory", "fstype", "options"}
-	if len(r.Args) > len(argNames) {
+	if len(r.Args) > maxArgs {
 		return d, diag.Errorf("takes device::directory::fstype::options, got %d arguments: %q", len(r.Args), r.Args)
 	}
 	for i, word := range r.Args {
-		values[argNames[i]] = word
+		values[params[i].Name] = word
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
 		name := key
@@ -121,7 +121,7 @@ func (d *definition) set(name, v string) (err error) {
 			err = diag.New("must not be negative")
 		}
 	default:
-		err = errors.New("unknown parameter; known: " + knownParams)
+		err = errors.New("unknown parameter; known: " + params.Names())
 	}
 	return err
 }

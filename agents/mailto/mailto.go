@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -34,17 +33,19 @@ type Agent struct {
 	SMTP string
 }
 
+var params = agents.Params{
+	{Name: "email", Required: true, Doc: "comma-separated recipients"},
+	{Name: "subject", Doc: "the subject prefix; default: the group's name"},
+}
+
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:     "MailTo",
-		Summary:  "sends a mail when its group starts or stops on a node",
-		Usage:    "MailTo::address[,address…][::subject]",
-		Provides: config.ProvidesNothing,
-		Params: []agents.Param{
-			{Name: "email", Required: true, Doc: "comma-separated recipients"},
-			{Name: "subject", Doc: "the subject prefix; default: the group's name"},
-		},
+		Name:        "MailTo",
+		Summary:     "sends a mail when its group starts or stops on a node",
+		Usage:       "MailTo::address[,address…][::subject]",
+		Provides:    config.ProvidesNothing,
+		Params:      params,
 		Timing:      agents.Timing{Start: 2 * mailTimeout, Stop: 2 * mailTimeout, Monitor: mailTimeout, Interval: time.Minute},
 		NoRehearsal: true,
 	}
@@ -55,10 +56,8 @@ func parseResource(r config.Resource) (to []string, subject string, err error) {
 	if len(r.Args) > 2 {
 		return nil, "", diag.Errorf("the agent MailTo takes addresses and a subject, not %d arguments", len(r.Args))
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
-		if name != "email" && name != "subject" {
-			return nil, "", diag.Errorf("the agent MailTo has no parameter %q; known: email, subject", name)
-		}
+	if name, found := params.Unknown(r.Params); found {
+		return nil, "", diag.Errorf("the agent MailTo has no parameter %q; known: %s", name, diag.Own(params.Names()))
 	}
 	args := append(slices.Clone(r.Args), "", "")
 	to = strings.FieldsFunc(cmp.Or(r.Params["email"], args[0]), func(r rune) bool { return r == ',' || r <= ' ' })
