@@ -2,16 +2,13 @@ package resources
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/internal/nodefile"
 	"haven/resources/verdict"
 )
 
@@ -33,17 +30,13 @@ func resourceFile(op protocol.Operation) string {
 	return fmt.Sprintf("%s-%x.json", operationKey(op), sum[:4])
 }
 
-func (m *Manager) dirtyMarkFile(op protocol.Operation) string {
-	return filepath.Join(m.options.Dir, "doubts", resourceFile(op))
+func (m *Manager) dirtyMarkFile(op protocol.Operation) nodefile.File {
+	return runFile(filepath.Join(m.options.Dir, "doubts", resourceFile(op)))
 }
 
 // markDirty writes the mark of a resource.
 func (m *Manager) markDirty(op protocol.Operation, outcome api.Outcome) {
-	b, err := json.Marshal(dirtyMark{m.options.Boot, op.Action, outcome})
-	if err == nil {
-		err = replaceFile(m.dirtyMarkFile(op), b)
-	}
-	if err != nil {
+	if err := m.dirtyMarkFile(op).WriteJSON(dirtyMark{m.options.Boot, op.Action, outcome}); err != nil {
 		m.options.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as stopped",
 			"group", op.Group, "resource", op.Resource.Name, "error", err)
 	}
@@ -51,13 +44,9 @@ func (m *Manager) markDirty(op protocol.Operation, outcome api.Outcome) {
 
 // readDirtyMark returns the mark of this boot, or the zero value.
 func (m *Manager) readDirtyMark(op protocol.Operation) (dirtyMark, error) {
-	b, err := os.ReadFile(m.dirtyMarkFile(op))
-	if isAbsent(err) {
+	d, err := m.dirtyMarkFile(op).ReadJSON[dirtyMark]()
+	if errors.Is(err, nodefile.ErrAbsent) {
 		return dirtyMark{}, nil
-	}
-	var d dirtyMark
-	if err == nil {
-		err = json.Unmarshal(b, &d)
 	}
 	if err != nil || d.Boot != m.options.Boot {
 		return dirtyMark{}, err
@@ -95,7 +84,7 @@ func (m *Manager) updateMark(f *verdict.Facts, outcome api.Outcome) {
 }
 
 func (m *Manager) clearDirtyMark(op protocol.Operation) {
-	if err := unix.Unlink(m.dirtyMarkFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := m.dirtyMarkFile(op).Remove(); err != nil {
 		m.options.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as running",
 			"group", op.Group, "resource", op.Resource.Name, "error", err)
 	}

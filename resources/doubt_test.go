@@ -61,6 +61,16 @@ func TestUnverifiedStop(t *testing.T) {
 	b.touch("hangs")
 	b.restart()
 	stop(api.Failed)
+
+	// A damaged record still shows that the service has been active.
+	records, _ := filepath.Glob(filepath.Join(b.dir, "services", "*.json"))
+	if len(records) != 1 {
+		t.Fatalf("the records are %q", records)
+	}
+	if err := os.Truncate(records[0], 0); err != nil {
+		t.Fatal(err)
+	}
+	stop(api.Failed)
 }
 
 func TestUnreadableRecordIsNoStop(t *testing.T) {

@@ -2,13 +2,13 @@ package resources
 
 import (
 	"context"
-	"encoding/json"
 	"net/url"
 	"path/filepath"
 
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -51,24 +51,21 @@ type roleFile struct {
 	protocol.HookRole
 }
 
-func rolePath(runDir, group string) string {
-	return filepath.Join(runDir, "roles", url.PathEscape(group)+"+role.json")
+func roleRecord(runDir, group string) nodefile.File {
+	return runFile(filepath.Join(runDir, "roles", url.PathEscape(group)+"+role.json"))
 }
 
 // SaveRole writes a role for the next daemon of this boot.
 func (m *Manager) SaveRole(r protocol.HookRole) error {
-	b, err := json.Marshal(roleFile{m.options.Boot, r})
-	if err != nil {
-		return err
-	}
-	return replaceFile(rolePath(m.options.Dir, r.Group), b)
+	return roleRecord(m.options.Dir, r.Group).WriteJSON(roleFile{m.options.Boot, r})
 }
 
 // LoadRoles returns the roles that SaveRole has written to the run directory in this boot. It leaves out
 // what it cannot read: the hook of that role then runs once more.
 func LoadRoles(dir, boot string) []protocol.HookRole {
 	var roles []protocol.HookRole
-	for _, kept := range readJSONFiles[roleFile](filepath.Join(dir, "roles")) {
+	all, _ := readRunFiles[roleFile](filepath.Join(dir, "roles"))
+	for _, kept := range all {
 		if kept.Boot == boot {
 			roles = append(roles, kept.HookRole)
 		}

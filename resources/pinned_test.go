@@ -13,5 +13,5 @@ func TestPinned(t *testing.T) {
 	pinned.JSON(t, map[string]any{"operation": record{}, "doubt": dirtyMark{}, "role": roleFile{}, "standby": standbyResource{},
 		"holding": holdingFile{}, "service": serviceRecord{}})
 	r := config.Resource{Name: "a/b", Agent: "exec", Args: []string{"x"}, Params: map[string]string{"command": "true"}}
-	pinned.Lines(t, "files.txt", []string{new(Manager).dirtyMarkFile(protocol.Operation{Group: "web", Resource: r})})
+	pinned.Lines(t, "files.txt", []string{new(Manager).dirtyMarkFile(protocol.Operation{Group: "web", Resource: r}).Path()})
 }

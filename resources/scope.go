@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -22,7 +21,6 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/config"
-	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
@@ -97,22 +95,10 @@ func (s *scope) writeRecord(id *process.ID) error {
 		return nil
 	}
 	s.recorded = true
-	b, err := json.Marshal(s.file)
-	if err != nil {
-		return diag.Errorf("record operation: %w", err)
-	}
-	if err := replaceFile(s.record, b); err != nil {
+	if err := runFile(s.record).WriteJSON(s.file); err != nil {
 		return diag.Errorf("record operation: %w", err)
 	}
 	return nil
-}
-
-// replaceFile atomically writes a file in the run directory.
-func replaceFile(path string, b []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return atomicfile.Write(path, b, 0o600)
 }
 
 // started reports whether the operation has run any program.
@@ -429,18 +415,12 @@ func readHeadTail(f *os.File) string {
 }
 
 func readRecord(path string) (record, error) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return record{}, err
+	file := runFile(path)
+	r, err := file.ReadJSON[record]()
+	if err == nil && r.Token == "" {
+		return record{}, file.Damaged(diag.New("no token in it"))
 	}
-	var r record
-	if err := json.Unmarshal(b, &r); err != nil {
-		return record{}, diag.Errorf("read %s: %w", path, err)
-	}
-	if r.Token == "" {
-		return record{}, diag.Errorf("read %s: no token in it", path)
-	}
-	return r, nil
+	return r, err
 }
 
 func describeProcesses(list []process.Process) string {

@@ -2,18 +2,15 @@ package resources
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
-
-	"golang.org/x/sys/unix"
 
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 	"haven/resources/verdict"
 )
@@ -28,7 +25,7 @@ import (
 type service struct {
 	options *Options
 	op      protocol.Operation
-	path    string // of its serviceRecord
+	file    nodefile.File // has its serviceRecord
 }
 
 // serviceRecord selects the processes of each start since the last stop. A service that was only found running
@@ -44,27 +41,23 @@ func serviceOf(o *Options, op protocol.Operation, found agents.Found) *service {
 	if !isExternal(found) && op.Resource.Describe().Command == "" {
 		return nil
 	}
-	return &service{options: o, op: op, path: filepath.Join(o.Dir, "services", resourceFile(op))}
+	return &service{options: o, op: op, file: runFile(filepath.Join(o.Dir, "services", resourceFile(op)))}
 }
 
-// load returns the record of this boot, or the zero value if there is none.
+// load returns the record of this boot, or the zero value if there is none. A damaged record shows that the service has
+// been active, but no later attempt could find its processes either. So it counts as a record without starts.
 func (s *service) load() (serviceRecord, error) {
-	b, err := os.ReadFile(s.path)
-	if isAbsent(err) {
+	r, err := s.file.ReadJSON[serviceRecord]()
+	switch {
+	case errors.Is(err, nodefile.ErrAbsent):
 		return serviceRecord{}, nil
-	}
-	if err != nil {
+	case errors.Is(err, nodefile.ErrDamaged):
+		return serviceRecord{Boot: s.options.Boot}, nil
+	case err != nil || r.Boot != s.options.Boot:
 		return serviceRecord{}, err
-	}
-	var r serviceRecord
-	if err := json.Unmarshal(b, &r); err != nil || r.Boot != s.options.Boot {
-		return serviceRecord{}, nil // no later attempt could find the processes of a damaged record either
 	}
 	return r, nil
 }
-
-// isAbsent reports whether an error means that a file does not exist, and not that it cannot be read.
-func isAbsent(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) }
 
 // remember records that the service is running, and after a start also its processes.
 func (s *service) remember(operation *scope, outcome agents.Outcome) {
@@ -81,10 +74,7 @@ func (s *service) remember(operation *scope, outcome agents.Outcome) {
 	}
 
 	r.Boot = s.options.Boot
-	b, err := json.Marshal(r)
-	if err == nil {
-		err = replaceFile(s.path, b)
-	}
+	err = s.file.WriteJSON(r)
 	if err != nil && s.op.Action == api.Start { // the next monitor tries again
 		s.options.Log.Warn("cannot record the processes of a service: any that its stop action misses will keep running",
 			"group", s.op.Group, "resource", s.op.Resource.Name, "error", err)
@@ -136,7 +126,7 @@ func (s *service) observeStop(ctx context.Context, stop *scope, f *verdict.Facts
 			return
 		}
 	}
-	_ = os.Remove(s.path) // a stale record only costs a search
+	_ = s.file.Remove() // a stale record only costs a search
 }
 
 // observeProbe looks for the processes of a service that a probe has found stopped, and adds them to the facts. The main
@@ -166,7 +156,7 @@ func (s *service) observeProbe(f *verdict.Facts) {
 			return
 		}
 	}
-	_ = os.Remove(s.path)
+	_ = s.file.Remove()
 }
 
 func idsOf(list []process.Process) []process.ID {

@@ -5,10 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 )
 
 // standbyTimeout limits one Standby or Retire call.
@@ -152,7 +151,7 @@ func (m *Manager) retire(ctx context.Context, s standbyResource) (done bool, err
 		if err := a.Retire(ctx, c); err != nil {
 			return err
 		}
-		if err := os.Remove(m.standbyFile(c.Key())); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := m.standbyFile(c.Key()).Remove(); err != nil {
 			return diag.Errorf("remove standby record: %w", err)
 		}
 		return nil
@@ -183,8 +182,8 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 	return true, err
 }
 
-func (m *Manager) standbyFile(key string) string {
-	return filepath.Join(m.options.Dir, "standby", key+".json")
+func (m *Manager) standbyFile(key string) nodefile.File {
+	return runFile(filepath.Join(m.options.Dir, "standby", key+".json"))
 }
 
 // recordStandby records a standby resource, so that the next daemon can retire it.
@@ -194,10 +193,10 @@ func (m *Manager) recordStandby(key string, s standbyResource) error {
 		return diag.Errorf("write standby record: %w", err)
 	}
 	file := m.standbyFile(key)
-	if old, err := os.ReadFile(file); err == nil && string(old) == string(b) {
+	if old, err := file.Read(); err == nil && string(old) == string(b) {
 		return nil
 	}
-	if err := replaceFile(file, b); err != nil {
+	if err := file.Write(b); err != nil {
 		return diag.Errorf("write standby record: %w", err)
 	}
 	return nil
@@ -206,33 +205,12 @@ func (m *Manager) recordStandby(key string, s standbyResource) error {
 // readStandbyRecords returns the standby resources recorded since boot and not yet retired, sorted.
 // The error names unreadable records; the others are still returned.
 func (m *Manager) readStandbyRecords() (all []standbyResource, err error) {
-	dir := filepath.Join(m.options.Dir, "standby")
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
+	all, err = readRunFiles[standbyResource](filepath.Join(m.options.Dir, "standby"))
 	if err != nil {
-		return nil, diag.Errorf("list standby records: %w", err)
-	}
-
-	var errs []error
-	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), ".json") {
-			continue // a partial record: the agent was not called
-		}
-		b, err := os.ReadFile(filepath.Join(dir, e.Name()))
-		var s standbyResource
-		if err == nil {
-			err = json.Unmarshal(b, &s)
-		}
-		if err != nil {
-			errs = append(errs, diag.Errorf("read standby record %s: %w", filepath.Join(dir, e.Name()), err))
-			continue
-		}
-		all = append(all, s)
+		err = diag.Errorf("read standby record: %w", err)
 	}
 	slices.SortFunc(all, func(a, b standbyResource) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Resource.Name, b.Resource.Name))
 	})
-	return all, errors.Join(errs...)
+	return all, err
 }

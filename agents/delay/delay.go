@@ -4,7 +4,6 @@ package delay
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/nodefile"
 	"haven/internal/process"
 )
 
@@ -95,7 +95,10 @@ func timing(r config.Resource) agents.Timing {
 	return agents.Timing{Start: t.start + margin, Stop: t.stop + margin, Monitor: t.monitor + margin, Interval: 20 * time.Second}
 }
 
-func (a *Agent) stateFile(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
+// stateFile exists while the resource runs.
+func (a *Agent) stateFile(c *agents.Call) nodefile.File {
+	return nodefile.Volatile(filepath.Join(a.Dir, c.Key())).WithMode(0o644).WithDir(0o755)
+}
 
 // Start waits for startdelay, unless the resource is already running.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
@@ -107,16 +110,13 @@ func (a *Agent) start(ctx context.Context, c *agents.Call, delays config.Resourc
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	if _, err := os.Stat(a.stateFile(c)); err == nil {
+	if running, _ := a.stateFile(c).Exists(); running {
 		return agents.Report{Outcome: agents.Running}
 	}
 	if err := process.Pause(ctx, t.start); err != nil {
 		return agents.Fail("start delay: %w", err)
 	}
-	if err := os.MkdirAll(a.Dir, 0o755); err != nil {
-		return agents.Fail("start delay: %w", err)
-	}
-	if err := os.WriteFile(a.stateFile(c), nil, 0o644); err != nil {
+	if err := a.stateFile(c).Write(nil); err != nil {
 		return agents.Fail("start delay: %w", err)
 	}
 	return agents.Report{Outcome: agents.Running}
@@ -132,13 +132,13 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, delays config.Resource
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	if _, err := os.Stat(a.stateFile(c)); os.IsNotExist(err) {
+	if running, err := a.stateFile(c).Exists(); !running && err == nil {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	if err := process.Pause(ctx, t.stop); err != nil {
 		return agents.Fail("stop delay: %w", err)
 	}
-	if err := os.Remove(a.stateFile(c)); err != nil && !os.IsNotExist(err) {
+	if err := a.stateFile(c).Remove(); err != nil {
 		return agents.Fail("stop delay: %w", err)
 	}
 	return agents.Report{Outcome: agents.Stopped}
@@ -153,11 +153,11 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if err := process.Pause(ctx, t.monitor); err != nil {
 		return agents.Fail("monitor delay: %w", err)
 	}
-	_, err = os.Stat(a.stateFile(c))
+	running, err := a.stateFile(c).Exists()
 	switch {
-	case err == nil:
+	case running:
 		return agents.Report{Outcome: agents.Running}
-	case os.IsNotExist(err):
+	case err == nil:
 		return agents.Report{Outcome: agents.Undetectable}
 	}
 	return agents.Fail("monitor delay: %w", err)

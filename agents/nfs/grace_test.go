@@ -144,3 +144,13 @@ func TestLoadModules(t *testing.T) {
 		must(t, a.kernel().loadModules(ctx, &agents.Call{Runner: modprobe}))
 	})
 }
+
+func TestAnEmptyServerNameIsReplaced(t *testing.T) {
+	s := state{dir: t.TempDir()}
+	write(t, s.path(nameFile), "")
+	first, err := s.serverName()
+	must(t, err)
+	if second, err := s.serverName(); first == "" || second != first || err != nil {
+		t.Errorf("the names are %q and %q, %v", first, second, err)
+	}
+}

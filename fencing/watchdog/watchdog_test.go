@@ -444,6 +444,12 @@ func TestMark(t *testing.T) {
 			t.Errorf("boot %q: %v", boot, got)
 		}
 	}
+	if err := os.Truncate(path, 10); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := readMark(path, "b1"); err == nil || got != nil {
+		t.Errorf("a damaged mark gives %v, %v", got, err)
+	}
 	for range 2 {
 		if err := removeMark(path); err != nil {
 			t.Error(err)

@@ -13,6 +13,7 @@ var unpinnedReaders = map[string]string{
 	"agents/filesystem":             "the same executable has written it",
 	"cluster/protocol":              "cluster pins it",
 	"cmd/haven":                     "control pins it",
+	"internal/nodefile":             "each of its callers pins its own records",
 	"internal/child":                "the same executable has written it",
 	"cmd/havend/internal/incidents": "cmd/havend/daemon pins it",
 	"cmd/havend/internal/keys":      "cmd/havend/daemon pins it",
@@ -27,7 +28,7 @@ var unpinnedReaders = map[string]string{
 
 // In a rolling upgrade, another version may have written what a package decodes.
 func TestFormatsArePinned(t *testing.T) {
-	decodes := regexp.MustCompile(`json\.(Unmarshal|NewDecoder)\(`)
+	decodes := regexp.MustCompile(`json\.(Unmarshal|NewDecoder)\(|\.ReadJSON\[`)
 	for _, f := range productFiles(t) {
 		needsSamples := decodes.Match(f.text)
 		for dir := range unpinnedReaders {

@@ -173,3 +173,14 @@ func TestWouldStart(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestADamagedMarkerOfRemovalStillCounts(t *testing.T) {
+	s := &Settings{StateDir: t.TempDir()}
+	if err := errors.Join(s.RemovedFile().Write(nil), os.WriteFile(filepath.Join(s.StateDir, store.FileName), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	refusal, ok := errors.AsType[PermanentError](s.CheckRemoved())
+	if !ok || !strings.Contains(refusal.Error(), "has been removed from its cluster") {
+		t.Errorf("got %v", s.CheckRemoved())
+	}
+}
