@@ -174,7 +174,7 @@ func (l *loss) diskRisks(target string) (risks []problem.Problem) {
 }
 
 // fencingRisks returns risks if a start waits for fencing, and every fencing level has a device that fails on all
-// survivors.
+// survivors, or that waits for an operator.
 func (l *loss) fencingRisks(wait *config.Wait) []problem.Problem {
 	if wait == nil || wait.Fencing == 0 {
 		return nil
@@ -182,7 +182,10 @@ func (l *loss) fencingRisks(wait *config.Wait) []problem.Problem {
 	devices := l.State.DevicesOf(l.lost)
 	broken := slices.DeleteFunc(slices.Clone(devices), l.mayWork)
 	for _, d := range devices {
-		if !slices.ContainsFunc(broken, func(b config.FenceDevice) bool { return b.Level == d.Level }) {
+		holdsUpLevel := func(other config.FenceDevice) bool {
+			return other.Level == d.Level && (other.Agent == config.FenceManual || !l.mayWork(other))
+		}
+		if !slices.ContainsFunc(devices, holdsUpLevel) {
 			return nil
 		}
 	}
