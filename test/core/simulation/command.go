@@ -58,8 +58,7 @@ import (
 //	pause NODE [D]    resume NODE           the daemon is not scheduled
 //	suspend NODE [D]  halt NODE [D]  wakeup NODE   the machine is paused; CLOCK_MONOTONIC_RAW too, or not
 //	migrate NODE [D]                        the same, and all its clocks stop
-//	drift NODE BOOT RAW                     parts per million
-//	slew NODE PPM                           of CLOCK_BOOTTIME alone
+//	slew NODE PPM                           parts per million, of CLOCK_BOOTTIME alone
 //	wallclock NODE D                        how far its wall clock is ahead
 //	cut A B…  cut A>B  cut link=N …         from everybody if no other node is named
 //	heal [A B…]
@@ -124,7 +123,6 @@ import (
 //	awaitdisk GROUP                         waits until the group runs on a working disk, or a failover is overdue
 //	endfaults [NODE…]                       all faults end, but these machines do not boot
 //	settle                                  endfaults, and check that the cluster comes to rest
-//	finishedit                              ends all faults and all maintenance; the newest file must then come in force
 //	settlewithout NODE…                     all faults end, but these stay off: the others do without them
 func (w *World) Do(line string) error {
 	words, err := splitWords(line)
@@ -176,7 +174,6 @@ func init() {
 		"halt":    timedFault(func(n *node) error { return n.suspend(false) }, (*node).wakeup),
 		"migrate": timedFault((*node).migrate, (*node).wakeup),
 		"wakeup":  forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); n.wakeup(); return nil }),
-		"drift":   (*command).drift,
 		"slew":    (*command).slew,
 		"wallclock": func(c *command) error {
 			n, err := c.node()
@@ -255,7 +252,6 @@ func init() {
 		"run":          (*command).run,
 		"wait":         (*command).wait,
 		"await":        (*command).await,
-		"finishedit":   (*command).finishEdit,
 		"endfaults":    (*command).endFaults,
 		"settlewithout": func(c *command) error {
 			nodes, err := c.nodes()

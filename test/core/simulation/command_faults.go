@@ -50,22 +50,6 @@ func (n *node) hasLogOf(other *node) bool {
 	return mine != nil && mine.lineage == theirs.lineage && mine.upto >= theirs.upto
 }
 
-func (c *command) drift() error {
-	n, err := c.node()
-	if err != nil {
-		return err
-	}
-	boot, err := strconv.ParseInt(c.next(), 10, 64)
-	if err != nil {
-		return err
-	}
-	raw, err := strconv.ParseInt(c.next(), 10, 64)
-	n.clock.rebase(c.w.now)
-	n.clock.bootRate = boot
-	n.clock.rawRate = raw
-	return err
-}
-
 func (c *command) slew() error {
 	n, err := c.node()
 	if err != nil {

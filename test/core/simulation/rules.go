@@ -62,7 +62,7 @@ var Invariants = []string{
 //	I7  settle: the cluster comes to rest, everything that can run runs once, and all nodes agree
 //	I16 await: healthy members that may decide run the group while the faults last
 //	I35 stray: a resource that something else starts on a standby is stopped within its monitor interval
-//	I52 finishedit and settle: an edit comes in force, nothing is left pending, and every group is managed
+//	I52 settle: no edit is left pending, and every group is managed
 //
 // There are also "contract", "codec", "store", "start", "spin", "writes" and "panic", for a core that does not keep to
 // its interface, and "defect", for a mistake that the core itself reports through protocol.Options.OnDefect.
@@ -486,15 +486,6 @@ func (r *rules) checkExit(n *node, reason string) {
 			r.w.violate("contract", "%s exits while %s runs there", n.name, p.key)
 		}
 	}
-}
-
-func (g *groupState) failedWithin(now, d time.Duration) bool {
-	for _, at := range g.failedAt {
-		if now-at < d {
-			return true
-		}
-	}
-	return false
 }
 
 // watch periodically checks what no step of a core shows.

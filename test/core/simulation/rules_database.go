@@ -30,7 +30,6 @@ type writeRules struct {
 	undone     history // what the primary had before an operator rolled it back
 	undoneFrom uint64  // the position of that backup
 
-	dropped bool // a removal of the database has come in force, after which its servers were not monitored
 }
 
 // recordRollback withdraws the promise for the writes after a server's backup.
@@ -105,18 +104,6 @@ func (db *database) recordPromotion(s *server, foreign bool) {
 // supersededBy reports whether another start has the later grant.
 func (o promotionOrder) supersededBy(other promotionOrder) bool {
 	return o.lineage == other.lineage && o.grant < other.grant
-}
-
-// unprotected reports whether the server's cluster may have had two logs, or has lost the end of its log, by an
-// operator's choice.
-func (s *server) unprotected() bool {
-	return s.db.writes.dropped || s.db.w.ops.causedSplit || s.n.mayBootAlone()
-}
-
-// mayBootAlone reports whether boot_alone lets the node continue without its peer, in the configuration that the node has
-// last used or in its own file. The operator's newest file may not have reached the node.
-func (n *node) mayBootAlone() bool {
-	return n.lastConfig().BootAlone != config.BootWait || n.file.BootAlone != config.BootWait
 }
 
 // recordAcknowledged is called when a primary has acknowledged more writes.
@@ -239,7 +226,7 @@ func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus, def *conf
 	switch {
 	case replicas > 0 && inSync == 0:
 		return w.notSettled("%s has %d replicas, and none is in sync", gs.Name, replicas)
-	case w.now-db.writes.ackedAt > 3*time.Second && !primary.unprotected() && writable:
+	case w.now-db.writes.ackedAt > 3*time.Second && writable:
 		return w.notSettled("%s acknowledges no writes on %s, and waits for %v",
 			gs.Name, gs.Owner, primary.waitFor)
 	}

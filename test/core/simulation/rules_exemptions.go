@@ -23,11 +23,6 @@ func (r *rules) onInForce(before string, c *config.Cluster) {
 	if !samePolicy(&old, c) {
 		r.policyChangedAt = r.w.now
 	}
-	for _, db := range r.w.databases {
-		if db.isIn(&old) && !db.isIn(c) {
-			db.writes.dropped = true
-		}
-	}
 	for name, g := range r.groups {
 		was, _ := old.Group(name)
 		is, _ := c.Group(name)

@@ -117,7 +117,6 @@ func (c *volumeCopy) repair() {
 	hasAll := c.data.countMissing(&v.audit.acknowledged) == 0
 	diverged := c.behind() && c.peer.behind() && c.disk != diskInconsistent
 	bothLost := c.disk == diskInconsistent && c.peer.disk == diskInconsistent
-	isBetter := c.peer.behind() && hasAll || !c.peer.upToDate()
 	switch {
 	case bothLost && !c.primary && !c.peer.primary:
 		v.w.tracef("an operator restores %s on %s from a backup", v.name, c.n.name)
@@ -126,31 +125,9 @@ func (c *volumeCopy) repair() {
 		c.disk = diskUpToDate
 		c.attach()
 		v.audit.acknowledged.keepOnly(&c.data)
-	case c.staysFrozen():
-		c.reboot()
-	case c.detached && !c.blank && isBetter:
-		c.reboot() // the better copy is on the disk that has failed
 	case c.detached, diverged && !hasAll:
 		_ = c.overwrite() // it is tried again
 	}
-}
-
-// staysFrozen reports whether the node is a former owner that nothing resets: because it has no watchdog, or
-// because the group runs nowhere.
-func (c *volumeCopy) staysFrozen() bool {
-	superseded := c.frozen() && (c.behind() || c.peer.primary)
-	blocksGroup := !c.peer.primary && c.n.hasFailedStop()
-	return superseded && (!c.n.watchdog.open || blocksGroup)
-}
-
-func (n *node) hasFailedStop() bool {
-	return slices.ContainsFunc(n.resources, func(r *resource) bool { return n.w.rules.group(r.group).failedStops[n] })
-}
-
-func (c *volumeCopy) reboot() {
-	c.v.w.rules.recordDisturbance()
-	_ = c.n.crash()
-	_ = c.n.powerOn()
 }
 
 // forceAfterRetirement forces a move if the newest data was recorded for a machine that has been replaced or removed.

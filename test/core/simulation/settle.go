@@ -277,14 +277,9 @@ func (w *World) reloadDropped() (refused bool) {
 	n := w.member()
 	canApply := n != nil && w.violation == nil
 	if canApply && w.rules.policyChangedAt > 0 && n.daemon.status().LogID != "" {
-		if active := n.daemon.status().Digest; active != w.file.Digest() && w.validateFile() != nil {
-			w.revertFile(w.ops.configs[active])
-		} else if active != w.file.Digest() {
+		if n.daemon.status().Digest != w.file.Digest() {
 			answer := w.apply(n, false)
 			_ = w.awaitSettled(w.settleTimeout())
-			if answer.result.Code == api.CodeBadConfig {
-				w.applyPartOfFile(w.ops.configs[active])
-			}
 			return !answer.succeeded()
 		}
 		return false
@@ -296,47 +291,6 @@ func (w *World) reloadDropped() (refused bool) {
 		}
 	}
 	return false
-}
-
-// applyPartOfFile applies the first half of a file that changes both the voters and the groups, which the cluster may
-// refuse to do at once. The voters change first, unless the groups in force need a node that is to be removed.
-func (w *World) applyPartOfFile(inForce config.Cluster) {
-	whole := w.file
-	if slices.Equal(inForce.Voters(), whole.Voters()) {
-		return
-	}
-	w.file.Groups = inForce.Groups
-	if w.validateFile() != nil {
-		w.file = inForce
-		w.file.Groups = whole.Groups
-	}
-	if n := w.member(); n != nil && w.violation == nil && w.validateFile() == nil {
-		w.apply(n, false)
-	}
-	w.file = whole
-	_ = w.awaitSettled(w.settleTimeout())
-}
-
-// revertFile reverts the operator's file to the configuration in force. A machine
-// that the newer file dropped gets that file and is switched on.
-func (w *World) revertFile(file config.Cluster) {
-	w.file = file
-	for _, def := range file.Groups {
-		w.rules.group(def.Name).def = def // the abandoned definition will never be in force
-	}
-	w.allowTiming(&file)
-	for _, n := range w.nodes {
-		if _, named := n.file.Node(n.nodeName()); n.inNewestFile() && (!named || n.disk.removed) {
-			n.file = file
-			if n.disk.removed {
-				n.disk = disk{generation: n.disk.generation + 1, lostAt: n.endedAt}
-			}
-			if !n.powered {
-				_ = n.powerOn()
-			}
-		}
-	}
-	_ = w.awaitSettled(w.settleTimeout())
 }
 
 // awaitSettled waits until the cluster is at rest. After limit it returns the remaining
