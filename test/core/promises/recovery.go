@@ -130,6 +130,9 @@ func (p *player) followStatus(lost string) {
 				lines = append(lines, translate(c))
 			}
 			lines = append(lines, powerCommands(node, found.Fix, lost)...)
+			if old := oldStatePattern.FindStringSubmatch(found.Cause); old != nil {
+				lines = append(lines, "kill "+old[1], "replace "+old[1], "restart "+old[1])
+			}
 		}
 	}
 	for i, line := range lines {
@@ -138,6 +141,9 @@ func (p *player) followStatus(lost string) {
 		}
 	}
 }
+
+// oldStatePattern matches the advice for a node that may have been restored, which the status gives with the cause.
+var oldStatePattern = regexp.MustCompile(`was restored from a backup or snapshot: stop havend on (n\d), delete its /var/lib/haven`)
 
 var forcePattern = regexp.MustCompile(`haven resource move (\S+) (n\d) --force`)
 

@@ -275,5 +275,5 @@ func shrink(s script, promise int) script {
 func isOptional(line string) bool {
 	verb, _, _ := strings.Cut(line, " ")
 	givesTimeToNotice := strings.HasSuffix(line, " ack") // the delay before a power cut is on this line
-	return verb != "victim" && verb != "recover" && !strings.HasPrefix(line, "boot all") && !givesTimeToNotice
+	return verb != "victim" && verb != "misreported" && verb != "recover" && !strings.HasPrefix(line, "boot all") && !givesTimeToNotice
 }

@@ -99,40 +99,51 @@ func (d *generator) clones() {
 	d.someFaults(2)
 	d.flush()
 	d.then("calm")
-	if d.oneIn(2) {
-		fault := pick(d, "kill", "pause", "leave", "crash")
-		if isExact && fault != "crash" {
-			fault = "misreported " + n + "; " + fault // nothing tells this clone from a reboot of the silent original
-		}
-		d.then("%s %s", fault, n)
+	// Nothing tells an exact clone from a reboot, for a member that does not hear the original. So such a clone is either
+	// a false report, or meets no fault. In a pair it causes one: the original fences its peer, which then boots.
+	meetsFaults := !isExact || len(d.nodes()) == 2 || d.oneIn(2)
+	if isExact && meetsFaults {
+		d.then("misreported %s %[1]s-twin", n)
+	}
+	if meetsFaults && d.oneIn(2) {
+		d.then("%s %s", pick(d, "kill", "pause", "leave", "crash"), n)
 		d.now += pick(d, d.upTo(time.Second), d.duration())
 	}
 	d.then("bootclone %s", n)
 	for range 1 + d.random.IntN(4) {
 		d.pause()
-		d.besideClone(n)
+		if meetsFaults && d.oneIn(2) {
+			d.faultBesideClone(n)
+		} else {
+			d.besideClone(n)
+		}
 	}
 	d.after(d.duration(), "crash %s-twin", n)
 	d.flush()
 	d.finish()
 }
 
-// besideClone draws what happens while a node and its clone may both be running.
+// besideClone lets the other of the two machines get the packets, or draws a request.
 func (d *generator) besideClone(n string) {
+	if d.oneIn(2) {
+		d.then("arp %s", pick(d, n, n+"-twin"))
+		return
+	}
+	d.order("%s %s", pick(d, "move", "restart"), pick(d, d.groups...).name)
+}
+
+// faultBesideClone draws a fault, or the return of the original, while its clone may be running.
+func (d *generator) faultBesideClone(n string) {
 	twin := n + "-twin"
-	switch d.random.IntN(8) {
-	case 0, 1:
-		d.then("arp %s", pick(d, n, twin))
-	case 2:
+	switch d.random.IntN(4) {
+	case 0:
 		d.then("%s %s", pick(d, "restart", "resume", "boot"), n)
-	case 3:
+	case 1:
 		pick(d, d.daemonCrash, d.cleanStop, d.daemonPause)(pick(d, n, twin))
-	case 4:
+	case 2:
 		d.then("crash %s", twin)
 		d.after(d.duration(), "bootclone %s", n)
-	case 5:
-		d.machineFault(pick(d, d.nodes()...))
 	default:
-		d.then("order %s %s", pick(d, d.workers...), pick(d, "move ", "restart ")+pick(d, d.groups...).name)
+		d.machineFault(pick(d, d.nodes()...))
 	}
 }
