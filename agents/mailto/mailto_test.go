@@ -66,7 +66,9 @@ func TestMails(t *testing.T) {
 func TestAdoption(t *testing.T) {
 	ctx, a, c, programs := begin(t, "MailTo::root", true)
 	c.Adopt = true
-	if probe, start := a.Monitor(ctx, c), a.Start(ctx, c); probe.Outcome != agents.Undetectable || start.Outcome != agents.Running || len(programs.commands) > 0 {
+	probe := a.Monitor(ctx, c)
+	start := a.Start(ctx, c)
+	if probe.Outcome != agents.Undetectable || start.Outcome != agents.Running || len(programs.commands) > 0 {
 		t.Errorf("%+v, %+v, %v", probe, start, programs.commands)
 	}
 }
