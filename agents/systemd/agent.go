@@ -28,7 +28,7 @@ import (
 type Agent struct {
 	units              *Units
 	unit               string
-	keptRunning        bool // managed by KeepRunning, not as a resource
+	keptRunning        bool // a KeptUnit, and no resource
 	hasEnvironmentFile bool // the unit belongs to a Service, whose starts may add environment variables
 }
 

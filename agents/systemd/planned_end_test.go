@@ -143,26 +143,6 @@ func TestMonitorWaitsForAPackageManager(t *testing.T) {
 	})
 }
 
-func TestKeepWaitsForAPackageManager(t *testing.T) {
-	within(t, func(t *testing.T, w *fakeSystemd) {
-		w.isInstalling = true
-		u := w.put(&unit{ID: web, Type: "notify"})
-		release := w.keep(t)
-		defer release()
-		expect := func(what string, after time.Duration, want bool) {
-			t.Helper()
-			time.Sleep(after)
-			if got := strings.Contains(w.called(), "start "+web); got != want {
-				t.Errorf("%s: started: %v", what, got)
-			}
-		}
-		expect("it has never run", 2*time.Second, true)
-		w.set(u, func(u *unit) { u.Active = "inactive" })
-		expect("stopped by the package", stallTimeout-time.Second, false)
-		expect("the package manager hangs", time.Minute, true)
-	})
-}
-
 // The drop-in of version 0.5.0 has no line for a planned end.
 func TestMonitorUpdatesADropInWithoutARestart(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {

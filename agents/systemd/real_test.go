@@ -522,8 +522,8 @@ ExecStart=/bin/sh -c "trap '' TERM; while :; do sleep 0.1; done"
 	m.run(api.Stop, "stubborn", api.Stopped)
 }
 
-// realKept is a unit that is kept running: its own Restart= stays, it is started after
-// any kind of exit, and it outlives its restarter.
+// realKept is a unit that is kept running: its own Restart= stays, and it can be started after
+// any kind of exit.
 func realKept(t *testing.T) {
 	m := newMachine(t)
 	const unit = "test-kept.service"
@@ -533,18 +533,16 @@ func realKept(t *testing.T) {
 	if err := m.units.Active(t.Context(), "test-kept"); err == nil || err.Error() != unit+" is inactive (dead)" {
 		t.Errorf("before: %v", err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		m.units.KeepRunning(ctx, "test-kept", resources.Programs{}, func(diag.Message) {}, slog.New(slog.NewTextHandler(t.Output(), nil)))
-	}()
+	kept := m.units.Kept("test-kept", resources.Programs{}, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	for _, how := range [][]string{nil, {"stop", unit}, {"kill", "--signal=TERM", unit}, {"kill", "--signal=KILL", unit}} {
 		before := m.show(unit, "MainPID")
 		if how != nil {
 			m.systemctl(how...)
 		}
 		m.soon(fmt.Sprintf("it runs after %q", how), func() error {
+			if kept.Watch(t.Context(), 0, false).State.IsDown() {
+				kept.Start(t.Context())
+			}
 			if now := m.show(unit, "MainPID"); now == "0" || now == before {
 				return errors.New("its main process is " + now)
 			}
@@ -553,11 +551,6 @@ func realKept(t *testing.T) {
 	}
 	if got := m.show(unit, "Restart") + " " + m.show(unit, "Before"); !strings.HasPrefix(got, "on-failure") || !strings.Contains(got, "haven-units.target") {
 		t.Errorf("Restart=, Before=: %s", got)
-	}
-	cancel()
-	<-ended
-	if err := m.units.Active(t.Context(), "test-kept"); err != nil {
-		t.Errorf("afterwards: %v", err)
 	}
 	m.systemctl("stop", unit)
 	m.systemctl("mask", "--runtime", "--now", "test-masked.service")

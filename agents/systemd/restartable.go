@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"haven/internal/clock/sysclock"
 
 	"haven/agents"
 )
@@ -35,8 +35,7 @@ func (a *Agent) IsRestarting(ctx context.Context) bool {
 func (s state) changedWithin(d time.Duration) bool { return isWithin(s.Changed, d) }
 
 // isWithin reports whether a time on CLOCK_MONOTONIC lies within the last d.
-func isWithin(t, d time.Duration) bool {
-	var now unix.Timespec
-	err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
-	return err == nil && t > time.Duration(now.Nano())-d
-}
+func isWithin(t, d time.Duration) bool { return timeSince(t) < d }
+
+// timeSince returns the time that has passed since a time on CLOCK_MONOTONIC.
+func timeSince(t time.Duration) time.Duration { return sysclock.Monotonic() - t }

@@ -225,7 +225,7 @@ func (u *Units) environmentFile(unit string) string {
 	return u.path("run/systemd/system", "haven-"+unit+".env")
 }
 
-// dropInText returns the drop-in that a unit needs. A unit of KeepRunning retains its Restart= setting.
+// dropInText returns the drop-in that a unit needs. A KeptUnit retains its Restart= setting.
 func (a *Agent) dropInText(s state) string {
 	switch {
 	case a.keptRunning:

@@ -15,11 +15,15 @@ import (
 
 // awaitsPackageManager reports whether a unit that should run, and has stopped cleanly, must be left alone for now.
 func (u *Units) awaitsPackageManager(unit string, limit time.Duration) bool {
-	isInstalling := u.isInstalling
-	if isInstalling == nil {
-		isInstalling = packagelock.IsInstalling
+	return u.IsInstalling() && u.history.beginUpgrade(unit) < limit
+}
+
+// IsInstalling reports whether a package manager is at work on this machine.
+func (u *Units) IsInstalling() bool {
+	if u.isInstalling != nil {
+		return u.isInstalling()
 	}
-	return isInstalling() && u.history.beginUpgrade(unit) < limit
+	return packagelock.IsInstalling()
 }
 
 // hasFailedInItsStop reports whether a unit counts as failed only because of its exit code in a stop that somebody has asked

@@ -1,12 +1,11 @@
 // Package needs reports which services work on this node. It runs the checks (config.ServiceCheck) of all groups that
-// may run on this node, and keeps the units with everywhere = true running.
+// may run on this node, and those of the services with everywhere = true. The core decides what follows from them.
 package needs
 
 import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -28,13 +28,8 @@ type Options struct {
 	Programs process.Runner
 	// Active returns nil if a systemd unit is active, and otherwise its state as an error.
 	Active func(ctx context.Context, unit string) error
-	// KeepRunning keeps a systemd unit running until the context ends, and never stops the unit. It calls failed for
-	// each end that is not planned, and for each start that fails.
-	KeepRunning func(ctx context.Context, unit string, failed func(diag.Message))
-	// Examine says why such a unit fails its check, which has last passed sincePassed ago. cause may be empty.
-	Examine func(ctx context.Context, unit string, sincePassed time.Duration) (state api.InstanceState, cause string)
-	// RestartUnlessNew restarts a unit that is active, unless it has been started within the last d.
-	RestartUnlessNew func(ctx context.Context, unit string, d time.Duration)
+	// Now reads the clocks that the core is given.
+	Now func() clock.Instant
 	// Status returns the newest status, which is not changed afterwards.
 	Status func() *api.Status
 	Log    *slog.Logger
@@ -45,14 +40,7 @@ type View interface {
 	// Config returns the active configuration, or nil if it is not known yet. The pointer
 	// changes only with the configuration.
 	Config() (c *config.Cluster, digest string)
-	// InMaintenanceOrStandby reports whether an operator may be working on this node, so that no unit must be
-	// started: during node or cluster maintenance, and in standby.
-	InMaintenanceOrStandby() bool
-	// Frozen reports whether a group is in maintenance or unmanaged.
-	Frozen(group string) bool
-	// IsStoppingResources reports whether a group may be stopping resources, or is about to.
-	IsStoppingResources() bool
-	// Changed returns a channel that is closed when the other results may have changed.
+	// Changed returns a channel that is closed when the configuration may have changed.
 	Changed() <-chan struct{}
 }
 
@@ -60,12 +48,10 @@ type View interface {
 // replication lag, change with every probe.
 const reasonReportInterval = 3 * time.Second
 
-// Run runs the checks and keeps the units running until the context ends.
+// Run runs the checks until the context ends.
 func Run(ctx context.Context, o Options, v View) {
 	healthChanged := make(chan struct{}, 1)
-	s := &runner{o: o, running: map[string]context.CancelFunc{}, hung: map[string]hang{}}
-	s.instances = map[string]*instance{}
-	s.unitFailures = make(chan unitFailure)
+	s := &runner{o: o, running: map[string]context.CancelFunc{}}
 	types := NodeTypes(o.Active)
 	types[config.CheckReplica] = replicaType(o)
 	s.engine = checks.New(checks.Options{
@@ -86,9 +72,9 @@ func Run(ctx context.Context, o Options, v View) {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != nil {
 			s.applyConfig(c)
-			s.syncTasks(ctx, v)
+			s.syncTasks(ctx)
 		}
-		s.report(ctx, false)
+		s.report(false)
 		if reasons == nil && len(s.checks) > 0 {
 			reasons = time.After(process.UntilTick(reasonReportInterval))
 		}
@@ -97,12 +83,9 @@ func Run(ctx context.Context, o Options, v View) {
 			return
 		case <-changed:
 		case <-healthChanged:
-		case f := <-s.unitFailures:
-			s.unitFailed(f)
 		case <-reasons:
 			reasons = nil
-			s.report(ctx, true)
-			s.restartHung(ctx, v)
+			s.report(true)
 		}
 	}
 }
@@ -113,15 +96,18 @@ type runner struct {
 	engine   *checks.Engine
 	config   *config.Cluster
 	checks   []check
-	reported map[string]protocol.Checked
+	reported map[string]result // by check
 
 	tasks   sync.WaitGroup
-	running map[string]context.CancelFunc // background tasks, by unit or target
-	hung    map[string]hang               // by check
+	running map[string]context.CancelFunc // background tasks, by what they do
+}
 
-	instances    map[string]*instance // by check
-	unitFailures chan unitFailure
-	lastFailure  int64 // the number of the newest failure of an instance
+// result is what has been reported of a check.
+type result struct {
+	ok     bool
+	reason string
+	output diag.Output
+	passed time.Time // see protocol.Checked.Passed
 }
 
 type check struct {
@@ -147,7 +133,7 @@ func (r *runner) applyConfig(c *config.Cluster) {
 	r.config = c
 	r.checks = nil
 	// Report everything again: the core may have ignored results of checks it did not know yet.
-	r.reported = map[string]protocol.Checked{}
+	r.reported = map[string]result{}
 	var targets []checks.Target
 	for _, def := range c.ChecksOn(r.o.Node) {
 		t := Target(def)
@@ -157,34 +143,11 @@ func (r *runner) applyConfig(c *config.Cluster) {
 	r.engine.Set(targets)
 }
 
-// mayKeepRunning reports whether a check's unit may be started. A newly added unit waits while resources stop: the unit
-// may be one of those resources, and a restart would make that stop fail, which blocks the group or fences the node.
-func (r *runner) mayKeepRunning(c check, v View) bool {
-	if v.InMaintenanceOrStandby() || slices.ContainsFunc(r.groupsWith(c), v.Frozen) {
-		return false
-	}
-	return r.isKept(c) || !v.IsStoppingResources()
-}
-
-// isKept reports whether Haven keeps a check's unit running at present.
-func (r *runner) isKept(c check) bool { return r.running["unit "+c.Everywhere] != nil }
-
-// groupsWith returns the names of the groups whose lines have the unit of a check.
-func (r *runner) groupsWith(c check) (names []string) {
-	for _, g := range r.config.Groups {
-		if slices.Contains(g.Everywhere, c.Name) {
-			names = append(names, g.Name)
-		}
-	}
-	return names
-}
-
-// syncTasks starts and stops the background tasks that keep units and watch interfaces.
-func (r *runner) syncTasks(ctx context.Context, v View) {
+// syncTasks starts and stops the background tasks that ask for additional probes.
+func (r *runner) syncTasks(ctx context.Context) {
 	wanted := map[string]func(context.Context){}
 	for _, c := range r.checks {
-		if unit := c.Everywhere; unit != "" && r.mayKeepRunning(c, v) {
-			wanted["unit "+unit] = func(ctx context.Context) { r.keepRunning(ctx, unit) }
+		if c.Everywhere != "" {
 			wanted["first result "+c.target] = func(ctx context.Context) { r.probeDuringStart(ctx, c) }
 		}
 		if c.Type == config.CheckInterface {
@@ -230,28 +193,34 @@ func (r *runner) probeDuringStart(ctx context.Context, c check) {
 }
 
 // report delivers changed results. If reasons is set, it includes results where only the reason changed.
-func (r *runner) report(ctx context.Context, reasons bool) {
+func (r *runner) report(reasons bool) {
 	for _, c := range r.checks {
 		h, _ := r.engine.Health(c.target)
 		if !h.Known || c.mayBeStarting(h) {
 			continue
 		}
-		failure := h.Failure()
-		now := protocol.Checked{Check: c.Name, OK: h.Up, Reason: failure.Cause, Output: failure.Output}
-		if h.Up {
-			now.Reason = ""
-			now.Output = diag.Output(h.Detail)
-		}
+		now := c.resultOf(h)
 		old, known := r.reported[c.Name]
-		sameVerdict := known && now.OK == old.OK
-		if c.Everywhere != "" {
-			r.describeInstance(ctx, c, h, !sameVerdict || reasons, &now)
-			sameVerdict = sameVerdict && now.Instance == old.Instance && now.Failure == old.Failure
-		}
-		if now == old || (sameVerdict && !reasons) {
+		if known && (now == old || now.ok == old.ok && !reasons) {
 			continue
 		}
 		r.reported[c.Name] = now
-		r.o.Deliver(now)
+		ev := protocol.Checked{Check: c.Name, OK: now.ok, Reason: now.reason, Output: now.output}
+		if !now.passed.IsZero() {
+			ev.Passed = r.o.Now().Add(-time.Since(now.passed))
+		}
+		r.o.Deliver(ev)
 	}
+}
+
+func (c check) resultOf(h checks.Health) result {
+	if h.Up {
+		return result{ok: true, output: diag.Output(h.Detail)}
+	}
+	failure := h.Failure()
+	failed := result{reason: failure.Cause, output: failure.Output}
+	if c.Everywhere != "" {
+		failed.passed = h.Passed
+	}
+	return failed
 }

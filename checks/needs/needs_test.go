@@ -1,7 +1,6 @@
 package needs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster/api"
-	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/internal/diag"
+	"haven/internal/clock"
 	"haven/test/support/namespace"
 )
 
@@ -29,27 +26,13 @@ type fixture struct {
 	*testing.T
 	began time.Time
 
-	mu       sync.Mutex
-	config   *config.Cluster
-	attended bool
-	stopping bool
-	changed  chan struct{}
-	states   map[string]string // units that do not run, and their states
-	asked    map[string]int
-	events   []string
-	kept     []string
-	restarts int
-	owner    string // of each group
-	frozen   bool
-	excluded bool // each group is down, because no node may run it
-
-	standby  placement.ReasonCode // what placement says of n2; empty: it is ready
-	peer     api.CheckStatus      // the check on n2
-	examined api.InstanceState    // what systemd shows of a unit whose check fails
-	failed   func(diag.Message)   // of the unit that is kept running
-	last     protocol.Checked
-
-	warmingUp string // a unit that has just been restarted
+	mu      sync.Mutex
+	config  *config.Cluster
+	changed chan struct{}
+	states  map[string]string // units that do not run, and their states
+	asked   map[string]int
+	events  []string
+	last    protocol.Checked
 }
 
 func play(t *testing.T, test func(s *fixture)) {
@@ -59,17 +42,11 @@ func play(t *testing.T, test func(s *fixture)) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			Run(ctx, Options{
-				Node: "n1", Deliver: s.deliver, Active: s.active, KeepRunning: s.keep, RestartUnlessNew: s.restart, Status: s.status,
-				Examine: s.examine, Log: slog.New(slog.DiscardHandler),
-			}, s)
+			Run(ctx, Options{Node: "n1", Deliver: s.deliver, Active: s.active, Now: s.now, Log: slog.New(slog.DiscardHandler)}, s)
 		}()
 		test(s)
 		cancel()
 		<-ended
-		if len(s.kept) > 0 {
-			t.Errorf("kept after the end: %v", s.kept)
-		}
 	})
 }
 
@@ -79,34 +56,7 @@ func (s *fixture) Config() (*config.Cluster, string) {
 	return s.config, ""
 }
 
-func (s *fixture) InMaintenanceOrStandby() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.attended }
-
-func (s *fixture) IsStoppingResources() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.stopping }
-
-func (s *fixture) Frozen(string) bool { s.mu.Lock(); defer s.mu.Unlock(); return s.frozen }
-
-func (s *fixture) restart(context.Context, string, time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.restarts++
-}
-
-func (s *fixture) status() *api.Status {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	own := api.CheckStatus{Name: "web", Node: "n1", Since: time.Hour.Milliseconds()}
-	s.peer.Name, s.peer.Node = "web", "n2"
-	status := &api.Status{Quorum: true, Checks: []api.CheckStatus{own, s.peer}}
-	for _, g := range s.config.Groups {
-		group := api.GroupStatus{Name: g.Name, Owner: s.owner, State: api.GroupRunning, Wanted: true}
-		group.Why = []api.Reason{{Node: "n2", Code: cmp.Or(s.standby, placement.ReasonReady)}}
-		if s.excluded {
-			group.State, group.Why = api.GroupStopped, []api.Reason{{Node: "n1", Code: placement.ReasonStrict}}
-		}
-		status.Groups = append(status.Groups, group)
-	}
-	return status
-}
+func (s *fixture) now() clock.Instant { return clock.Instant{}.Add(time.Hour + time.Since(s.began)) }
 
 func (s *fixture) Changed() <-chan struct{} {
 	s.mu.Lock()
@@ -140,26 +90,6 @@ func (s *fixture) active(_ context.Context, unit string) error {
 		return errors.New(strings.ReplaceAll(state, "#", fmt.Sprint(s.asked[unit])))
 	}
 	return nil
-}
-
-func (s *fixture) examine(_ context.Context, unit string, _ time.Duration) (api.InstanceState, string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if unit == s.warmingUp {
-		return api.InstanceRestarting, ""
-	}
-	return s.examined, ""
-}
-
-func (s *fixture) keep(ctx context.Context, unit string, failed func(diag.Message)) {
-	s.mu.Lock()
-	s.failed = failed
-	s.kept = append(s.kept, unit)
-	s.mu.Unlock()
-	<-ctx.Done()
-	s.mu.Lock()
-	s.kept = slices.DeleteFunc(s.kept, func(u string) bool { return u == unit })
-	s.mu.Unlock()
 }
 
 // expect compares the new reports with the expected ones, in any order.
@@ -255,176 +185,25 @@ func TestNewConfiguration(t *testing.T) {
 	})
 }
 
-// TestEverywhere: units are kept running unless an operator is working on the node.
-func TestEverywhere(t *testing.T) {
+// TestServiceOnAllNodes: the check of a unit that is started with it gets a moment before its first failure counts. A later
+// failure tells the core when the check has last passed.
+func TestServiceOnAllNodes(t *testing.T) {
 	play(t, func(s *fixture) {
-		kept := func(want ...string) {
-			t.Helper()
-			synctest.Wait()
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			slices.Sort(s.kept)
-			if !slices.Equal(s.kept, want) {
-				t.Errorf("kept %q, want %q", s.kept, want)
+		web := unitCheck("web", "nginx")
+		web.Everywhere, web.Rise = "nginx", 1
+		s.set(func() { s.config, s.states["nginx"] = clusterOf(web), "nginx is activating" })
+		time.Sleep(1450 * time.Millisecond)
+		s.set(func() { s.states["nginx"] = "" })
+		time.Sleep(10 * time.Second)
+		s.expect("1.5s web true ")
+
+		hungAt := s.now()
+		s.set(func() { s.states["nginx"] = "nginx hangs" })
+		time.Sleep(10 * time.Second)
+		s.set(func() {
+			if age := hungAt.Longest(s.last.Passed); s.last.OK || age < 0 || age > web.Interval {
+				t.Errorf("%+v: the check has last passed %v before the hang", s.last, age)
 			}
-		}
-		web, again, db := unitCheck("web", "haproxy"), unitCheck("again", "haproxy"), unitCheck("db", "mariadb")
-		web.Everywhere, again.Everywhere = "haproxy", "haproxy"
-		s.set(func() { s.config, s.attended = clusterOf(web, again, db), true })
-		kept()
-		s.set(func() { s.attended = false })
-		kept("haproxy")
-		db.Everywhere = "mariadb"
-		s.set(func() { s.config = clusterOf(web, db) })
-		kept("haproxy", "mariadb")
-		s.set(func() { s.attended = true })
-		kept()
-		s.set(func() { s.attended = false })
-		s.set(func() { s.config = clusterOf(db) })
-		kept("mariadb")
-	})
-}
-
-func TestOnlyANewUnitWaitsForStops(t *testing.T) {
-	play(t, func(s *fixture) {
-		check := unitCheck("web", "nginx")
-		check.Everywhere = "nginx"
-		c := &config.Cluster{Nodes: []config.Node{{Name: "n1"}}, Checks: []config.ServiceCheck{check}}
-		for _, step := range []struct{ stopping, kept bool }{{true, false}, {false, true}, {true, true}} {
-			s.set(func() { s.config, s.stopping = c, step.stopping })
-			if kept := len(s.kept) > 0; kept != step.kept {
-				t.Errorf("%+v: kept %v", step, s.kept)
-			}
-		}
-	})
-}
-
-// clusterWithService is a configuration whose group web has nginx on all nodes.
-func clusterWithService() *config.Cluster {
-	check := unitCheck("web", "nginx")
-	check.Everywhere = "nginx"
-	c := clusterOf(check)
-	c.Groups[0].Everywhere = []string{"web"}
-	return c
-}
-
-func TestHungInstanceIsRestartedOnceAfterTheAddressHasLeft(t *testing.T) {
-	play(t, func(s *fixture) {
-		after := func(what string, change func(), want int) {
-			s.set(change)
-			time.Sleep(time.Minute)
-			s.set(func() {
-				if s.restarts != want {
-					t.Errorf("%s: %d restarts in all, want %d", what, s.restarts, want)
-				}
-			})
-		}
-		after("it has never passed its check", func() { s.config, s.owner, s.states["nginx"] = clusterWithService(), "n2", "hung" }, 0)
-		after("it passes", func() { s.owner, s.states["nginx"] = "n1", "" }, 0)
-		after("it fails beside the address", func() { s.states["nginx"] = "hung" }, 0)
-		after("the group is in maintenance", func() { s.owner, s.frozen = "n2", true }, 0)
-		after("the address has left", func() { s.frozen = false }, 1)
-		after("it keeps failing", func() {}, 1)
-		after("it passes again", func() { s.states["nginx"] = "" }, 1)
-		after("it fails again", func() { s.states["nginx"] = "hung" }, 2)
-		after("it passes beside the address", func() { s.owner, s.states["nginx"] = "n1", "" }, 2)
-		after("a strict check fails on all nodes", func() { s.owner, s.excluded, s.states["nginx"] = "", true, "hung" }, 3)
-	})
-}
-
-func TestMaintenanceOfAGroupLeavesItsServiceAlone(t *testing.T) {
-	play(t, func(s *fixture) {
-		for _, frozen := range []bool{false, true, false} {
-			s.set(func() { s.config, s.frozen = clusterWithService(), frozen })
-			s.set(func() {
-				if isKept := len(s.kept) > 0; isKept == frozen {
-					t.Errorf("in maintenance: %v; kept running: %v", frozen, s.kept)
-				}
-			})
-		}
-	})
-}
-
-func TestHungOwnerIsRestartedIfNoOtherNodeCanTakeOver(t *testing.T) {
-	failing := func(state api.InstanceState, since time.Duration) api.CheckStatus {
-		return api.CheckStatus{State: api.CheckFailed, Instance: state, Since: since.Milliseconds()}
-	}
-	for name, c := range map[string]struct {
-		standby placement.ReasonCode
-		peer    api.CheckStatus
-		want    int
-	}{
-		"the standby is off":           {standby: placement.ReasonSilent, want: 1},
-		"its unit cannot start":        {placement.ReasonNeeds, failing(api.InstanceDown, time.Hour), 1},
-		"it has long been unhealthy":   {placement.ReasonNeeds, failing(api.InstanceUnhealthy, time.Minute), 1},
-		"it fails another check":       {placement.ReasonNeeds, api.CheckStatus{State: api.CheckOK}, 1},
-		"it has the same fault":        {placement.ReasonNeeds, failing(api.InstanceUnhealthy, time.Hour), 0},
-		"its unit is restarting":       {placement.ReasonNeeds, failing(api.InstanceRestarting, time.Minute), 0},
-		"the move waits for its check": {standby: placement.ReasonCheckPending},
-	} {
-		play(t, func(s *fixture) {
-			s.set(func() { s.config, s.owner, s.standby, s.peer = clusterWithService(), "n1", c.standby, c.peer })
-			s.set(func() { s.states["nginx"] = "hung" })
-			time.Sleep(time.Minute)
-			s.set(func() {
-				if s.restarts != c.want {
-					t.Errorf("%s: %d restarts, want %d", name, s.restarts, c.want)
-				}
-			})
 		})
-	}
-}
-
-func TestFailuresOfAnInstance(t *testing.T) {
-	play(t, func(s *fixture) {
-		after := func(what string, change func(), state api.InstanceState, failure int64) {
-			t.Helper()
-			s.set(change)
-			time.Sleep(10 * time.Second)
-			s.set(func() {
-				if s.last.Instance != state || s.last.Failure.Number != failure {
-					t.Errorf("%s: %+v, want the state %q and failure %d", what, s.last, state, failure)
-				}
-			})
-		}
-		fails := func(state api.InstanceState) func() { return func() { s.states["nginx"], s.examined = "fails", state } }
-		passes := func() { s.states["nginx"] = "" }
-		after("it runs", func() { s.config, s.owner = clusterWithService(), "n1" }, "", 0)
-		after("a restart by hand", fails(api.InstanceRestarting), api.InstanceRestarting, 0)
-		after("it is back", passes, "", 0)
-		after("it hangs", fails(api.InstanceUnhealthy), api.InstanceUnhealthy, 1)
-		after("a restart for that", fails(api.InstanceRestarting), api.InstanceUnhealthy, 1)
-		s.failed(diag.Message{Cause: "its start has failed"})
-		after("the restart fails", func() {}, api.InstanceDown, 1)
-		after("it is repaired", passes, "", 1)
-		s.failed(diag.Message{Cause: "it has crashed"})
-		after("a crash between two probes", func() {}, "", 2)
-		time.Sleep(failureReportTime)
-		after("the node is in maintenance", func() { s.attended = true }, "", 0)
-		after("it hangs there", fails(api.InstanceUnhealthy), api.InstanceUnhealthy, 0)
-	})
-}
-
-func TestRestartOfTheApplicationIsNoFailureOfTheWebServer(t *testing.T) {
-	play(t, func(s *fixture) {
-		after := func(what string, change func(), state api.InstanceState, failures int) {
-			t.Helper()
-			s.set(change)
-			time.Sleep(30 * time.Second)
-			s.set(func() {
-				if s.last.Instance != state || s.last.Failure.Number != int64(failures) || s.restarts != failures {
-					t.Errorf("%s: %+v after %d restarts", what, s.last, s.restarts)
-				}
-			})
-		}
-		c := clusterWithService()
-		app := unitCheck("app", "tomcat")
-		app.Everywhere = "tomcat"
-		c.Checks = append(c.Checks, app)
-		c.Groups[0].Needs = append(c.Groups[0].Needs, config.Need{Check: "app"})
-		c.Groups[0].Everywhere = []string{"app", "web"}
-		after("both run", func() { s.config, s.owner, s.examined = c, "n2", api.InstanceUnhealthy }, "", 0)
-		after("the application warms up", func() { s.states["nginx"], s.warmingUp = "502", "tomcat" }, api.InstanceRestarting, 0)
-		after("its time is over", func() { s.warmingUp = "" }, api.InstanceUnhealthy, 1)
 	})
 }

@@ -4,13 +4,11 @@ package published
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/placement"
 	"haven/config"
 )
 
@@ -80,23 +78,11 @@ func (state *State) NewestCopy(group, resource string) string {
 	return state.Status().NewestCopy(group, resource)
 }
 
-// InMaintenanceOrStandby reports whether an operator may be working on this node (needs.View).
+// InMaintenanceOrStandby reports whether an operator may be working on this node.
 func (state *State) InMaintenanceOrStandby() bool {
 	s := state.Status()
 	self, _ := s.FindNode(state.node)
 	return s.Maintenance || self.Maintenance || self.Standby
-}
-
-// IsStoppingResources reports whether a group may be stopping resources, or is about to (needs.View).
-func (state *State) IsStoppingResources() bool {
-	s := state.Status()
-	if s.Quorum && s.Digest != state.Active().Digest {
-		return true // the status does not show the effects of the configuration yet
-	}
-	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
-		isOutdated := g.Owner == state.node && (g.Removed || g.HasReason(placement.ReasonOldLine))
-		return g.State == api.GroupStopping || isOutdated && g.State != api.GroupBlocked && !state.Frozen(g.Name)
-	})
 }
 
 // InMaintenance reports whether the cluster, this node or the group is in maintenance (resources.View).

@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 
 	"haven/agents/ipvs/director/status"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/cluster/unitstate"
 	"haven/config"
 	"haven/config/redact"
 	"haven/internal/phrase"
@@ -86,6 +88,19 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 		e.Reason = c.Clean(e.Reason)
 		e.Output = c.CleanOutput(e.Output)
 		return e
+	case protocol.UnitWatched:
+		e.Status = c.cleanUnit(e.Status)
+		return e
+	case protocol.UnitsExamined:
+		e.Statuses = slices.Clone(e.Statuses)
+		for i, status := range e.Statuses {
+			e.Statuses[i] = c.cleanUnit(status)
+		}
+		return e
+	case protocol.UnitStarted:
+		e.Reason = c.Clean(e.Reason)
+		e.Output = c.CleanOutput(e.Output)
+		return e
 	case protocol.Inspected:
 		e.Missing = c.Clean(e.Missing)
 		e.Part = c.Clean(e.Part)
@@ -107,6 +122,12 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 		return e
 	}
 	return ev
+}
+
+func (c *Censor) cleanUnit(status unitstate.Status) unitstate.Status {
+	status.Reason = c.Clean(status.Reason)
+	status.Output = c.CleanOutput(status.Output)
+	return status
 }
 
 // cleanFindings returns a cleaned copy: the agent keeps the original.

@@ -10,6 +10,7 @@ import (
 
 	"haven/agents/ipvs/director/status"
 	"haven/cluster/protocol"
+	"haven/cluster/unitstate"
 	"haven/config"
 )
 
@@ -20,6 +21,8 @@ func TestCensor(t *testing.T) {
 	var log bytes.Buffer
 	slog.New(c.Wrap(slog.NewTextHandler(&log, nil))).WithGroup("g").With("reason", "CANARY").Warn("x -pCANARY", "error", errors.New(words))
 	for _, shown := range []any{
+		c.CleanEvent(protocol.UnitWatched{Status: unitstate.Status{Reason: words}}), c.CleanEvent(protocol.UnitStarted{Reason: words}),
+		c.CleanEvent(protocol.UnitsExamined{Statuses: []unitstate.Status{{Reason: words}}}),
 		c.CleanEvent(protocol.Result{Reason: words}), c.CleanEvent(protocol.Checked{Reason: words}), c.CleanEvent(protocol.Inspected{Missing: words}),
 		c.CleanEvent(protocol.FenceResult{Reason: words}), c.CleanEvent(protocol.FenceHealth{Reason: words}),
 		c.CleanDirectors([]status.Director{{Services: []status.Service{{Servers: []status.Server{{Reason: words}}}}}}),

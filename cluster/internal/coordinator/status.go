@@ -18,6 +18,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	p := c.placer.place(g)
 	out.Why = c.withLinkProblems(g, p.Reasons)
 	out.Why = append(out.Why, c.placer.explainResets(g, p)...)
+	out.Ineligible = ineligibleNodes(g, p)
 	out.StopPending = c.whyStopping(g, p) != ""
 	out.MayRunOn = c.unconfirmedHosts(g)
 	out.StuckDisks = c.stuckDisks(g)

@@ -8,20 +8,32 @@ import (
 	"haven/config"
 )
 
-// handleCheck records the result of a check.
+// handleCheck takes the result of a check. An instance reports its result when it knows why the check fails.
 func (ln *Node) handleCheck(ev protocol.Checked) {
-	next := protocol.CheckReport{
-		Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Output: ev.Output, Since: ln.Now.Wall, Instance: ev.Instance, Failure: ev.Failure,
+	ln.syncInstances()
+	if x := ln.findInstance(func(x *instance) bool { return x.def.Name == ev.Check }); x != nil {
+		x.handleCheck(ev)
+		return
 	}
-	switch r := ln.checkResult(ev.Check); {
+	ln.recordCheck(reportOfCheck(ev))
+}
+
+func reportOfCheck(ev protocol.Checked) protocol.CheckReport {
+	return protocol.CheckReport{Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Output: ev.Output}
+}
+
+// recordCheck puts a result into this node's report, and sets its Since.
+func (ln *Node) recordCheck(next protocol.CheckReport) {
+	next.Since = ln.Now.Wall
+	switch r := ln.checkResult(next.Check); {
 	case r == nil:
 		ln.checks = append(ln.checks, next)
-		if !ev.OK {
-			ln.logCheck(ev)
+		if !next.OK {
+			ln.logCheck(next)
 		}
-	case r.OK != ev.OK:
+	case r.OK != next.OK:
 		*r = next
-		ln.logCheck(ev)
+		ln.logCheck(next)
 	default:
 		next.Since = r.Since
 		if *r == next {
@@ -32,14 +44,14 @@ func (ln *Node) handleCheck(ev protocol.Checked) {
 	ln.Invalidate()
 }
 
-func (ln *Node) logCheck(ev protocol.Checked) {
-	if ev.OK {
-		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s is passing again", ev.Check)
-	} else if ev.Instance == api.InstanceRestarting {
-		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s does not pass while its service starts", ev.Check)
+func (ln *Node) logCheck(r protocol.CheckReport) {
+	if r.OK {
+		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s is passing again", r.Check)
+	} else if r.Instance == api.InstanceRestarting {
+		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s does not pass while its service starts", r.Check)
 	} else {
-		n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeCheck, Output: ev.Output}
-		ln.Publish(n, "check %s is failing: %s", ev.Check, ev.Reason)
+		n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeCheck, Output: r.Output}
+		ln.Publish(n, "check %s is failing: %s", r.Check, r.Reason)
 	}
 }
 

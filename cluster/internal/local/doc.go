@@ -1,9 +1,9 @@
 // Package local runs the groups of this node, like Pacemaker's local executor.
 //
-// A Node owns the node lease, the state of each resource on this machine, the hooks, the fencing attempts that the log
-// assigns to this node, the watchdog and the shutdown. A Node decides nothing about other nodes and proposes no
-// entries. The Node follows the log, and reports to the coordinator in the answers to heartbeats. The driver is the
-// program that carries out the effects: havend, or the simulator.
+// A Node owns the node lease, the state of each resource on this machine, its instances of the services that run on all
+// nodes, the hooks, the fencing attempts that the log assigns to this node, the watchdog and the shutdown. A Node decides
+// nothing about other nodes and proposes no entries. The Node follows the log, and reports to the coordinator in the
+// answers to heartbeats. The driver is the program that carries out the effects: havend, or the simulator.
 //
 // # One step
 //
@@ -24,6 +24,8 @@
 //   - A group does not start while a group that must be kept apart is active (conflictingGroupActive).
 //   - A database starts once for each election (needsElection).
 //   - A frozen group is neither started nor stopped (isFrozen).
+//   - A unit is not kept running while a group may be stopping it (mayStopUnit), and is not restarted for its check while
+//     another node may take its group (instance.awaitsMove).
 //   - While other nodes rely on the watchdog, the driver feeds the device only until the lease expires, plus stop_time
 //     (watchdog.feedUntil).
 package local

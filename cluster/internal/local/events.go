@@ -16,6 +16,8 @@ func (ln *Node) Handle(ev protocol.Event) {
 		ln.hookEnded(ev)
 	case protocol.Checked:
 		ln.handleCheck(ev)
+	case protocol.UnitWatched, protocol.UnitStarted, protocol.UnitsExamined:
+		ln.handleUnit(ev)
 	case protocol.Inspected:
 		ln.handleInspection(ev)
 	case protocol.Attested:
@@ -72,6 +74,7 @@ func (ln *Node) Reconcile() {
 	}
 	ln.fencer.run()
 	ln.operate()
+	ln.superviseInstances()
 	ln.updateLifetimes()
 }
 

@@ -40,6 +40,11 @@ type Node struct {
 	formerStorage []state.Storage      // the records of abandoned lineages, kept until this node has joined the next lineage
 	dismissals    []protocol.Replicate // of the database servers that groups have dropped during the current operate
 
+	instances       []*instance // in the order of the configuration
+	instancesDigest string      // the configuration that they follow
+	instanceFailSeq int64       // numbers their failures
+	view            *api.Status // see SetView
+
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on
 	inspections      map[string]protocol.Inspected // the newest inspection, by group

@@ -253,6 +253,15 @@ func (rep *Reporter) HandleView(m *protocol.Message) {
 	rep.step.Changed = true
 }
 
+// CurrentView returns the coordinator's newest view, or nil if this node has no quorum or no usable view. Callers must not
+// modify it.
+func (rep *Reporter) CurrentView() *api.Status {
+	if !rep.hasUsableView() || !rep.Quorate() {
+		return nil
+	}
+	return rep.view
+}
+
 // DropView forgets the view, because this node has stepped down or abandoned its lineage.
 func (rep *Reporter) DropView() { rep.view = nil }
 

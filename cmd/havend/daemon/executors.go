@@ -12,6 +12,7 @@ import (
 	"haven/cmd/havend/internal/eventloop"
 	"haven/cmd/havend/internal/reporting"
 	"haven/cmd/havend/internal/sdnotify"
+	"haven/cmd/havend/internal/units"
 	"haven/config"
 	"haven/fencing"
 	"haven/fencing/watchdog"
@@ -50,6 +51,7 @@ type executors struct {
 	members      *membership.Membership
 	awaitOrphans func(group string) error // waits for the end of the previous daemon's operations
 	fencer       *fencing.Fencer
+	units        *units.Executor
 }
 
 // newExecutors builds the executors that need nothing but the node.
@@ -106,9 +108,9 @@ func (x *executors) addResources(reporter *reporting.Reporter, lease clock.Insta
 		Measure:        reporter.Metrics.ObserveOperation,
 	}
 	if systemd.Supervised(ownService) {
-		units := new(systemd.Units)
-		options.Detach = units.Scope
-		options.Script = units.Script
+		manager := new(systemd.Units)
+		options.Detach = manager.Scope
+		options.Script = manager.Script
 	}
 	x.manager = resources.New(options)
 	x.hooks = resources.NewHookQueue(x.manager)
@@ -128,6 +130,7 @@ func (x *executors) forLoop() eventloop.Executors {
 		Calls:      x.peers.Endpoint,
 		Resources:  gatedManager{x.manager, x.gate},
 		Databases:  x.agents.Databases,
+		Units:      x.units,
 		Fencer:     x.fencer,
 		Watchdog:   x.guard,
 		Supervisor: sdnotify.NewWatchdog(),
@@ -137,6 +140,13 @@ func (x *executors) forLoop() eventloop.Executors {
 		UpdateFile: x.file.SetActive,
 		Ping:       x.ping,
 	}
+}
+
+// startUnits starts the executor for the services that run on all nodes.
+func (x *executors) startUnits(ctx context.Context) (stop func(), err error) {
+	n := x.node
+	x.units = units.New(ctx, units.Options{Systemd: new(systemd.Units), Journal: n.programs("check"), Deliver: n.deliver, Log: n.log})
+	return x.units.Wait, nil
 }
 
 // gatedManager has the rehearsals make way for each real operation.

@@ -100,6 +100,7 @@ func listParts(self *node, executors *executors, reports *reports, services *ser
 		{"configuration of directors", backgroundWithin(time.Second, executors.directors.configureDirectors)},
 		{"shortages", backgroundWithin(time.Second, executors.manager.WatchShortages)},
 		{"logs of services", backgroundWithin(0, executors.manager.BoundLogs)},
+		{"units", executors.startUnits},
 		{"needs", background(func(ctx context.Context) { runNeeds(ctx, self) })},
 		{"hooks", backgroundWithin(diskCloseTimeout, executors.runHooks)},
 		// The ports stop after the resources, so that Prometheus sees the shutdown of the resources.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -121,8 +122,10 @@ func (o *oracle) Stops(node string, r config.Resource) {
 func (o *oracle) spareAllBut(victim string) {
 	o.spared = map[string][]config.Resource{}
 	for _, g := range o.groups() {
-		if owner := o.ownerOf(g); owner != "" && owner != victim {
-			o.spared[owner] = append(o.spared[owner], g.Resources...)
+		owner := o.ownerOf(g)
+		units, isHealthy := o.servingUnits(g, owner)
+		if owner != "" && owner != victim && isHealthy {
+			o.spared[owner] = slices.Concat(o.spared[owner], g.Resources, units)
 			o.judge(standbyIsNoRisk, true, "")
 		}
 	}
@@ -238,7 +241,7 @@ func (o *oracle) ownerOf(g config.Group) (owner string) {
 }
 
 func (o *oracle) allRunOnce() bool {
-	return !slices.ContainsFunc(o.groups(), func(g config.Group) bool { return o.ownerOf(g) == "" })
+	return !slices.ContainsFunc(o.groups(), func(g config.Group) bool { return o.ownerOf(g) == "" }) && o.describeUnserved() == ""
 }
 
 // allAreUndisturbed reports whether the daemons of all members answer, and nothing has a fault.
@@ -260,5 +263,5 @@ func (o *oracle) describeGroups() string {
 		}
 		return text
 	}
-	return "the groups do not keep running"
+	return cmp.Or(o.describeUnserved(), "the groups do not keep running")
 }

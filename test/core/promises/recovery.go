@@ -41,6 +41,7 @@ func (p *player) recover(lost string) {
 			p.do("wait " + steadyTime)
 			if p.allRunOnce() && len(p.overrides()) == 0 {
 				p.judge(recovers, true, "")
+				p.judgeUnits()
 				return
 			}
 		}
@@ -176,6 +177,7 @@ var translations = []struct {
 	{regexp.MustCompile(`^haven node (ready|online) (\w+)$`), "order NODE $1 $2"},
 	{regexp.MustCompile(`^haven database copy (\S+)$`), "database NODE $1 copy"},
 	{regexp.MustCompile(`^haven drbd resync (\S+) (\w+)$`), "drbd $2 $1 resync"},
+	{regexp.MustCompile(`^systemctl restart (proxy\d+)$`), "unit NODE $1 restarts"},
 	{regexp.MustCompile(`^systemctl start havend$`), "restart NODE"},
 }
 

@@ -15,6 +15,9 @@ import (
 // checkDelay is how long a check takes to detect a change of its service.
 const checkDelay = 200 * time.Millisecond
 
+// checkGrace is how long a check does not report that its unit, which is started with it, does not work yet.
+const checkGrace = 2 * time.Second
+
 // check adds a check of the nodes' services to the operator's file.
 func (c *command) check() error {
 	w := c.w
@@ -56,6 +59,16 @@ func (c *command) check() error {
 	return err
 }
 
+// uncheck removes a check from the operator's file.
+func (c *command) uncheck() error {
+	name := c.next()
+	if _, ok := c.w.file.ServiceCheck(name); !ok {
+		return fmt.Errorf("there is no check %q", name)
+	}
+	c.w.file.Checks = slices.DeleteFunc(slices.Clone(c.w.file.Checks), func(s config.ServiceCheck) bool { return s.Name == name })
+	return nil
+}
+
 // parseNeeds parses the value of needs=proxy,replica:5,primary:strict.
 func parseNeeds(value string) (all []config.Need, err error) {
 	for word := range strings.SplitSeq(value, ",") {
@@ -94,7 +107,21 @@ func (n *node) setFailing(check string, failing bool) {
 	if n.failing[check] == failing {
 		return
 	}
+	n.serviceWillChange(check)
 	n.failing[check] = failing
+}
+
+// serviceWorks reports whether a probe of the check would pass on this machine.
+func (n *node) serviceWorks(check string) bool {
+	def, _ := n.lastConfig().ServiceCheck(check)
+	return !n.failing[check] && (def.Everywhere == "" || n.unit(def.Everywhere).answers)
+}
+
+// serviceWillChange must be called before something happens that may change the result of a check.
+func (n *node) serviceWillChange(check string) {
+	if d := n.daemon; d != nil && d.checkResults[check] && n.serviceWorks(check) {
+		d.checkPassed[check] = n.clocks().Add(-10 * time.Millisecond) // the probe has begun before the change
+	}
 	n.checkLater(check, n.w.between(checkDelay, 2*checkDelay))
 }
 
@@ -104,26 +131,20 @@ func (n *node) checkLater(check string, after time.Duration) {
 	if d == nil {
 		return
 	}
-	n.w.push(after, event{kind: evNodeFunc, node: n, fn: func() {
-		if n.daemon != d {
-			return
-		}
-		ev := protocol.Checked{Check: check, OK: !n.failing[check]}
+	n.answerLater(d, after, func() protocol.Event {
+		ev := protocol.Checked{Check: check, OK: n.serviceWorks(check)}
 		if !ev.OK {
 			ev.Reason = "connection refused"
 			ev.Output = canary
+			ev.Passed = d.checkPassed[check]
 		}
-		if was, known := d.checkResults[check]; !known || was != ev.OK {
-			d.checkResults[check] = ev.OK
-			if def, _ := n.activeConfig().ServiceCheck(check); def.Everywhere != "" && !ev.OK {
-				ev.Instance = api.InstanceUnhealthy
-				ev.Failure = api.FailureReport{
-					Number: int64(n.w.now), Resource: check, Action: api.Monitor, OnlyCheck: true, Reason: ev.Reason, Output: ev.Output,
-				}
-			}
-			n.deliver(ev)
+		was, known := d.checkResults[check]
+		if known && was == ev.OK || !ev.OK && !known && n.w.now < d.checkGraceEnds[check] {
+			return nil
 		}
-	}})
+		d.checkResults[check] = ev.OK
+		return ev
+	})
 }
 
 // startChecks starts the configured checks that this daemon does not run yet.
@@ -136,6 +157,10 @@ func (n *node) startChecks() {
 		if !d.checking[check.Name] {
 			d.checking[check.Name] = true
 			n.checkLater(check.Name, n.w.between(checkDelay, time.Second))
+			if check.Everywhere != "" {
+				d.checkGraceEnds[check.Name] = n.w.now + checkGrace
+				n.checkLater(check.Name, checkGrace)
+			}
 		}
 	}
 }

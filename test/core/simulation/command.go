@@ -37,7 +37,7 @@ import (
 //	                                        DRBD with data and clients, for a later group with drbddisk::NAME
 //	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
 //	check NAME [nodes=… interval=D timeout=D replica=GROUP everywhere=UNIT]   of a service on all nodes, see needs
-//	ungroup NAME   addnode NODE [witness|learner]   removenode NODE   unfence DEVICE
+//	ungroup NAME   uncheck NAME   addnode NODE [witness|learner]   removenode NODE   unfence DEVICE
 //	alter [two_node=…] [boot_alone=…] [fence_delay=D] [watchdog=off|required|automatic[,TIMEOUT[,STOP_TIME]]]
 //	timing [profile=…] [keepalive=D deadtime=D warntime=D initdead=D]
 //	                                these change the operator's newest file, see apply and file
@@ -53,6 +53,9 @@ import (
 //	falsegossip NODE… on|off                the others' memberlist declares it failed, although it runs
 //	badpaths NODE… on|off                   the gossip reports packet loss on all its paths, although packets arrive
 //	service NODE… CHECK fails|works         the checked service
+//	unit NODE… UNIT crashes|stops|hangs|expires|loops|reloads|restarts|recovers   the unit of a check with everywhere; it
+//	                                        recovers from a crash by its own Restart=, and only a restart ends a hang
+//	unit NODE… UNIT fail-start|slow-start=D|warmup=D|masked|unanswered|installing|shutdown|ok   these last until ok
 //	kill NODE…        restart NODE…         SIGKILL the daemon, start it again
 //	leave NODE        rejoin = restart      the daemon leaves the cluster cleanly
 //	pause NODE [D]    resume NODE           the daemon is not scheduled
@@ -154,7 +157,9 @@ func init() {
 		"timing":  (*command).retime,
 		"ungroup": (*command).ungroup,
 		"check":   (*command).check,
+		"uncheck": (*command).uncheck,
 		"service": (*command).service,
+		"unit":    (*command).unit,
 
 		"director": (*command).director,
 

@@ -33,6 +33,14 @@ type Machine struct {
 	// Undisturbed is true if the daemon answers and is not leaving, and neither the machine nor the network has a fault.
 	Undisturbed bool
 	Instances   []Instance
+	Services    []Service
+}
+
+// Service is a service that should run on all nodes, on one machine.
+type Service struct {
+	Name, Unit string
+	Active     bool // its unit is active
+	Answers    bool // it serves its clients
 }
 
 // Instance is a resource that runs on a machine, or that an agent is starting or stopping there.
@@ -47,6 +55,12 @@ type Instance struct {
 // Is reports whether a resource of a configuration describes the instance, under whatever name.
 func (i Instance) Is(r config.Resource) bool { return sameDefinition(i.Resource, r) }
 
+// UnitResource returns the resource by which an Observer is told that the unit of a service for all nodes stops. It is not
+// told of a power cut.
+func UnitResource(unit string) config.Resource {
+	return config.Resource{Name: unit, Agent: unit, Everywhere: true}
+}
+
 // Machines returns the state of all machines.
 func (w *World) Machines() []Machine {
 	machines := make([]Machine, 0, len(w.nodes))
@@ -58,6 +72,7 @@ func (w *World) Machines() []Machine {
 				m.Instances = append(m.Instances, Instance{Resource: r.def, Busy: r.op != nil || r.stuck != nil, Frozen: r.isFrozen()})
 			}
 		}
+		m.Services = n.services()
 		machines = append(machines, m)
 	}
 	return machines

@@ -64,7 +64,7 @@ func (w *World) isIdleFor(d time.Duration) bool {
 
 // hasAnyFault reports whether a machine has a fault that its daemon may not have noticed yet.
 func (n *node) hasAnyFault() bool {
-	return n.hasFaultyResource() || n.hang != nil || n.pingFails || n.disk.full
+	return n.hasFaultyResource() || n.hasFaultyUnit() || n.hang != nil || n.pingFails || n.disk.full
 }
 
 func (n *node) hasFaultyResource() bool {

@@ -58,6 +58,9 @@ func (w *World) endFaults(keptOff ...*node) {
 		for _, check := range w.file.Checks {
 			n.setFailing(check.Name, false)
 		}
+		for _, name := range slices.Sorted(maps.Keys(n.units)) {
+			n.units[name].repair()
+		}
 		if n.watchdog.missing && !n.powered {
 			n.watchdog.missing = false
 		}

@@ -49,7 +49,7 @@ var agentExceptions = []agentException{
 	{
 		paths: []string{
 			"cmd/havend/daemon", "cmd/havend/internal/instances", "cmd/havend/internal/jobs", "readiness/doctor/trial.go",
-			"readiness/rehearsal/rehearsal.go",
+			"readiness/rehearsal/rehearsal.go", "cmd/havend/internal/units",
 		},
 		known: []string{"haven/agents/systemd"},
 		why:   "it is also the client of the init system, under which havend runs its programs, checks and rehearsals",

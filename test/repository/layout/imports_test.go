@@ -109,6 +109,7 @@ const eventLoop = "cmd/havend/internal/eventloop"
 // trusted lists the folders that somebody must read to trust a failover.
 var trusted = []string{
 	eventLoop, "cmd/havend/internal/configfile", "cmd/havend/internal/sdnotify", "cmd/havend/internal/logging",
+	"cmd/havend/internal/units",
 	"resources", "membership", "fencing", "agents", "checks", "cluster", "config", "problem", "internal",
 }
 

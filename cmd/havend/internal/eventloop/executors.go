@@ -20,6 +20,7 @@ type Executors struct {
 	Calls      Calls
 	Resources  Resources
 	Databases  Databases
+	Units      Units
 	Fencer     Fencer
 	Watchdog   Watchdog
 	Supervisor Supervisor
@@ -66,6 +67,15 @@ type Databases interface {
 	Dismiss(group string)
 }
 
+// Units works on the systemd units of the services that run on all nodes. See units.Executor.
+type Units interface {
+	Keep(protocol.KeepUnit)
+	Watch(protocol.WatchUnit)
+	Start(protocol.StartUnit)
+	Restart(protocol.RestartUnit)
+	Examine(protocol.ExamineUnits)
+}
+
 // Fencer switches other nodes off. See fencing.Fencer.
 type Fencer interface {
 	Configure(config.Cluster)
@@ -109,6 +119,16 @@ func (l *Loop) execute(effect protocol.Effect) {
 		x.QueueHook(effect)
 	case protocol.Replicate:
 		l.replicate(e)
+	case protocol.KeepUnit:
+		x.Units.Keep(e)
+	case protocol.WatchUnit:
+		x.Units.Watch(e)
+	case protocol.StartUnit:
+		x.Units.Start(e)
+	case protocol.RestartUnit:
+		x.Units.Restart(e)
+	case protocol.ExamineUnits:
+		x.Units.Examine(e)
 	case protocol.Fence:
 		x.Fencer.Fence(e)
 	case protocol.QueryPower:

@@ -19,8 +19,8 @@ var targets = []struct {
 	}},
 	{"cluster/internal/splitbrain", []string{"split_brain"}},
 	{"cluster/internal/local", []string{
-		"claims", "copy_state", "database", "displacement", "group_phase", "heartbeat", "holdings", "lease", "present", "self_fencing",
-		"watchdog",
+		"claims", "copy_state", "database", "displacement", "group_phase", "heartbeat", "holdings", "instance", "instance_restart", "lease",
+		"present", "self_fencing", "watchdog",
 	}},
 	{"cluster/internal/coordinator", []string{
 		"admission", "database", "decide", "fencing", "forced_move", "gate", "grant", "grant_obstacles", "heartbeat", "presence",

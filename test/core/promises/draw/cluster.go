@@ -82,7 +82,7 @@ func (d *generator) drawCluster(options string) {
 		d.then("fence pdu targets=%s latency=%s monitor=10s", strings.Join(d.workers, ","), pick(d, "300ms", "1s", "3s"))
 	}
 	for range pick(d, 1, 1, 2) {
-		g := d.drawGroup()
+		g := d.withInstances(d.drawGroup())
 		g.options += options
 		d.groups = append(d.groups, g)
 		d.then("%s", g.command())

@@ -38,6 +38,7 @@ var Families = []Family{
 	{"restores", everySetup, (*generator).restores},
 	{"clones", everySetup, (*generator).clones},
 	{"forced", everySetup, (*generator).forcedCommands},
+	{"instances", everySetup, (*generator).faultsOfInstances},
 }
 
 var everySetup = []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, fencingPair, plainPair}
@@ -72,6 +73,9 @@ type generator struct {
 
 	fencesByWatchdog  bool // the watchdogs are among the fence devices
 	hasChangedMembers bool // a node has been added or removed
+
+	hasInstances bool     // the groups have services that run on all nodes
+	instances    []string // the names of those
 
 	now     time.Duration // since the last flush
 	planned []step

@@ -8,6 +8,10 @@ import (
 
 // anyFault draws a passing fault of any machine or of the network, or a request.
 func (d *generator) anyFault() {
+	if d.drawsUnitFault() {
+		d.anyUnitFault()
+		return
+	}
 	switch d.random.IntN(10) {
 	case 0, 1, 2, 3:
 		d.machineFault(pick(d, slices.Concat(d.workers, d.nodes())...))
@@ -30,6 +34,10 @@ func (d *generator) machineFault(n string) {
 func (d *generator) standbyFault(n string) {
 	if !slices.Contains(d.workers, n) {
 		d.machineFault(n)
+		return
+	}
+	if d.drawsUnitFault() {
+		d.unitFault(n)
 		return
 	}
 	switch d.random.IntN(8) {
