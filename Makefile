@@ -36,7 +36,7 @@ site: ## build the manual as a web site in bin/site; needs MkDocs Material and N
 	@command -v mkdocs >/dev/null && command -v node >/dev/null || { echo "make site needs MkDocs Material and Node.js 26; on Debian, run as root: make -C test deps" >&2; exit 1; }
 	@scripts/site/build bin/site
 	@scripts/site/check bin/site
-	@scripts/site/search bin/site
+	@scripts/site/search.mjs bin/site
 	@echo "The search needs a web server, such as: python3 -m http.server --bind 127.0.0.1 --directory bin/site"
 
 dist: build ## build a release for all architectures in dist/; SIGN=KEY signs it

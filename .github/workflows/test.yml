@@ -21,7 +21,7 @@ jobs:
   ci:
     if: github.event_name == 'pull_request' || (github.event_name == 'push' && github.ref_type == 'branch')
     runs-on: ubuntu-24.04
-    timeout-minutes: 75 # with cold caches
+    timeout-minutes: 100 # with cold caches
     # The tests need Debian 12 or 13, and root for namespaces, loop devices and containers.
     container: &debian
       image: golang:1.27-bookworm
@@ -34,6 +34,12 @@ jobs:
           fetch-depth: 0 # the step "upgrade" builds the released versions from the history
       - &trust
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - &namespaces # Ubuntu's kernel denies them to the ordinary user who runs make test
+        run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - &node # Debian's is too old for make site
+        uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - &cache
         uses: actions/cache@v4
         with:
@@ -68,5 +74,7 @@ jobs:
     steps:
       - *checkout
       - *trust
+      - *namespaces
+      - *node
       - *cache
       - run: .ci/run ${{ matrix.step }}

@@ -1,14 +1,13 @@
 #!/usr/bin/env node
-// search DIRECTORY asks the search of the built site the questions in questions.txt, and fails unless each finds its
+// search.mjs DIRECTORY asks the search of the built site the questions in questions.txt, and fails unless each finds its
 // page among the first three hits. With a question after DIRECTORY, it prints the hits for that question instead.
 //
 // It runs the script that a browser runs, with the site's index and settings, so the ranking is the same.
-"use strict";
+import fs from "node:fs";
+import path from "node:path";
+import vm from "node:vm";
 
-const fs = require("fs");
-const path = require("path");
-const vm = require("vm");
-
+const nodeRelease = 26;
 const firstHits = 3;
 // The types of the messages that the theme sends to its search worker.
 const setupMessage = 0;
@@ -40,14 +39,8 @@ async function openSearch(site) {
   };
 }
 
-async function main(site, ...words) {
-  const search = await openSearch(site);
-  if (words.length > 0) {
-    console.log((await search(words.join(" "))).join("\n"));
-    return;
-  }
-
-  const lines = read(__dirname, "questions.txt").split("\n").filter((line) => line && !line.startsWith("#"));
+async function askQuestions(search) {
+  const lines = read(import.meta.dirname, "questions.txt").split("\n").filter((line) => line && !line.startsWith("#"));
   for (const line of lines) {
     const [question, page] = line.split("|").map((field) => field.trim());
     const hits = (await search(question)).slice(0, firstHits);
@@ -61,4 +54,14 @@ async function main(site, ...words) {
   }
 }
 
-main(...process.argv.slice(2));
+if (parseInt(process.versions.node) < nodeRelease) {
+  console.error(`This check needs Node.js ${nodeRelease}, but the node in your PATH is ${process.version}.`);
+  process.exit(1);
+}
+const [site, ...words] = process.argv.slice(2);
+const search = await openSearch(site);
+if (words.length > 0) {
+  console.log((await search(words.join(" "))).join("\n"));
+} else {
+  await askQuestions(search);
+}
