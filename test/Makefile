@@ -133,7 +133,16 @@ fuzz-strangers: ## fuzz the parsers of unauthenticated network input, with 10 mi
 
 GOLANGCI = go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
+# A message of a few parts is easier to read with += than with a strings.Builder.
+GOFIX = go fix -stringsbuilder=false
+
+fix: ## rewrite the code that a newer feature of Go simplifies; the gate fails until that is done
+	cd .. && $(GOFIX) ./...
+	cd ../agents/examples/nftables && $(GOFIX) ./...
+
 lint:
+	@cd .. && $(GOFIX) -diff ./... && cd agents/examples/nftables && $(GOFIX) -diff ./... || \
+		{ echo "lint: go fix has failed. To apply the changes that it shows, run: make -C test fix" >&2; exit 1; }
 	cd .. && $(GOLANGCI) run
 	cd ../agents/examples/nftables && $(GOLANGCI) run
 	cd .. && go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
