@@ -19,7 +19,7 @@ type Indexed struct {
 // Indexed returns c with an index. If a name or an address occurs twice, the first one counts.
 func (c *Cluster) Indexed() Indexed {
 	x := Indexed{Cluster: c, groups: make(map[string]int, len(c.Groups)), directors: map[string]int{}, addresses: map[netip.Addr]int{}}
-	for i := len(c.Groups) - 1; i >= 0; i-- {
+	for i := range slices.Backward(c.Groups) {
 		x.groups[c.Groups[i].Name] = i
 		for j := range c.Groups[i].Resources {
 			if a, ok := c.Groups[i].Resources[j].ServiceAddress(); ok {
@@ -27,7 +27,7 @@ func (c *Cluster) Indexed() Indexed {
 			}
 		}
 	}
-	for i := len(c.Directors) - 1; i >= 0; i-- {
+	for i := range slices.Backward(c.Directors) {
 		x.directors[c.Directors[i].Name] = i
 	}
 	return x

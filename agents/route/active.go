@@ -127,8 +127,7 @@ func explainAddError(v *network.View, x config.Route, err error) error {
 
 // keepOnly gives up the resource's other routes, and removes those that have no other user.
 func (s *activeRoutes) keepOnly(v *network.View, h *activeRoute, keep []network.Route) error {
-	for i := len(h.routes) - 1; i >= 0; i-- {
-		r := h.routes[i]
+	for i, r := range slices.Backward(h.routes) {
 		if slices.Contains(keep, r) {
 			continue
 		}

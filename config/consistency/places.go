@@ -1,6 +1,8 @@
 package consistency
 
 import (
+	"slices"
+
 	"haven/config"
 	"haven/problem"
 )
@@ -40,12 +42,12 @@ func (p Places) Resource(group, resource string) problem.Place {
 func resourceTexts(g *config.Group) map[string]resourceText {
 	texts := map[string]resourceText{}
 	words := g.ResourceWords()
-	for i := len(g.Resources) - 1; i >= 0; i-- {
-		text := resourceText{line: g.Resources[i].Line}
+	for i, r := range slices.Backward(g.Resources) {
+		text := resourceText{line: r.Line}
 		if i < len(words) {
 			text.word = words[i]
 		}
-		texts[g.Resources[i].Name] = text
+		texts[r.Name] = text
 	}
 	return texts
 }

@@ -229,7 +229,7 @@ func (r *relationValidator) validateCapacity(set []int) {
 	if r.canPlace(set) {
 		return
 	}
-	for j := len(set) - 1; j >= 0; j-- {
+	for j := range slices.Backward(set) {
 		if fewer := slices.Concat(set[:j], set[j+1:]); !r.canPlace(fewer) {
 			set = fewer
 		}

@@ -75,8 +75,8 @@ func patternsFor(text string) (patterns []passwordPattern) {
 func HidePasswords(text string) string {
 	for _, s := range patternsFor(text) {
 		found := s.FindAllStringSubmatchIndex(text, -1)
-		for i := len(found) - 1; i >= 0; i-- {
-			from, to := found[i][4], found[i][5]
+		for _, match := range slices.Backward(found) {
+			from, to := match[4], match[5]
 			if text[from] == '"' { // TOML stays readable
 				from, to = from+1, to-1
 			}

@@ -21,7 +21,8 @@ func hide(v reflect.Value) {
 	case reflect.String:
 		v.SetZero()
 	case reflect.Struct:
-		for i := range v.NumField() { // Fields also describes each field, which takes most of the time
+		count := v.NumField() // Fields also describes each field, which takes most of the time
+		for i := range count {
 			hide(v.Field(i))
 		}
 	case reflect.Slice, reflect.Array:

@@ -156,9 +156,9 @@ func (w *Watch) Claims() []Claim {
 func (w *Watch) Last() (Claim, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i := len(w.claims) - 1; i >= 0; i-- {
-		if !w.claims[i].Unsolicited {
-			return w.claims[i], true
+	for _, claim := range slices.Backward(w.claims) {
+		if !claim.Unsolicited {
+			return claim, true
 		}
 	}
 	return Claim{}, false

@@ -81,8 +81,8 @@ func fillReferences(v reflect.Value) {
 	settable := reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem()
 	switch {
 	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			fillReferences(v.Field(i))
+		for _, field := range v.Fields() {
+			fillReferences(field)
 		}
 	case v.Kind() == reflect.Map && v.IsNil():
 		settable.Set(reflect.MakeMap(v.Type()))

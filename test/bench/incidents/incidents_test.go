@@ -140,7 +140,7 @@ func TestOutcome(t *testing.T) {
 }
 
 func lost(requests, connection ticks) outcome {
-	return outcome{downtime: downtime{Requests: requests, Connection: connection}}
+	return outcome{Requests: requests, Connection: connection}
 }
 
 func stillDown(requests, connection ticks) outcome {

@@ -61,7 +61,7 @@ func (o observations) timeline(begin time.Time, window time.Duration) timeline {
 func (t timeline) outcome() outcome {
 	end := t.requests[len(t.requests)-int(5*second):]
 	return outcome{
-		downtime:    downtime{Requests: t.requests.total(), Connection: t.connection.total()},
+		Requests: t.requests.total(), Connection: t.connection.total(),
 		IsStillDown: !slices.Contains(end, false),
 	}
 }
@@ -151,7 +151,7 @@ func median(runs []outcome) outcome {
 		return values[len(values)/2]
 	}
 	return outcome{
-		downtime:    downtime{Requests: middle(failedRequests), Connection: middle(silentConnection)},
+		Requests: middle(failedRequests), Connection: middle(silentConnection),
 		IsStillDown: slices.ContainsFunc(runs, func(o outcome) bool { return o.IsStillDown }),
 	}
 }

@@ -144,7 +144,7 @@ func (tb table) generate(t *testing.T, clusters []cluster) string {
 		}
 		rows = append(rows, row)
 	}
-	for column := len(tb.keys) - 1; column >= 0; column-- {
+	for column := range slices.Backward(tb.keys) {
 		rows = mergeRows(rows, column)
 	}
 
