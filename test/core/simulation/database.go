@@ -156,11 +156,6 @@ func (db *database) hasPrimary(r config.Resource) bool {
 	return r.Replication != "" && slices.Contains(db.units, r.DatabaseUnit())
 }
 
-// isIn reports whether any group of a configuration has the database.
-func (db *database) isIn(c *config.Cluster) bool {
-	return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return slices.ContainsFunc(g.Resources, db.hasPrimary) })
-}
-
 func (db *database) serverOn(n *node) *server {
 	for len(db.servers) <= n.id {
 		s := &server{db: db, n: db.w.nodes[len(db.servers)], identity: "A"}

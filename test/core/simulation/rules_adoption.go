@@ -100,8 +100,6 @@ func (r *rules) onFirstGrant(g *groupState, n *node) {
 // checkBesideForeign checks a start against I22.
 func (r *rules) checkBesideForeign(o *operation) {
 	g := r.group(o.op.Group)
-	if g.adoption.found != nil { // a node has found the group at some time
-	}
 	for _, other := range r.w.nodes {
 		lineage := g.adoption.found[other]
 		recorded := lineage != "" && lineage == o.n.lineage()
