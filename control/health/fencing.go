@@ -58,13 +58,9 @@ func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 	}
 	switch {
 	case d.State == api.CheckFailed:
-		targets := d.FailedTargets
-		if len(targets) == 0 { // an older daemon does not say
-			targets = d.Targets
-		}
 		p.Code = deviceFailing
 		p.Headline = headline("fence device %s (%s) is failing", d.Name, d.Agent)
-		p.Impact = fmt.Sprintf("%s cannot fence %s with this device", a.status.Node, abbreviate(targets))
+		p.Impact = fmt.Sprintf("%s cannot fence %s with this device", a.status.Node, abbreviate(d.FailedTargets))
 	case d.Fix != "":
 		p.Code = deviceSetting
 		p.Headline = headline("fence device %s (%s) has a wrong setting", d.Name, d.Agent)

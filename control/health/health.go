@@ -55,6 +55,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessDuplicateNodes()
 	a.assessStuck()
 	a.assessRemoval()
+	a.assessUpgrade()
 	a.assessQuorum()
 	a.assessDisks()
 	a.addObserved()

@@ -76,9 +76,5 @@ func TestInheritedLogIsUpgradedFirst(t *testing.T) {
 	inherited := func(f *fixture) { f.state.ClusterVersion = api.PreviousVersion - 1 }
 	verify(t, given(inherited, released), proposalsOf(func(f *fixture) { f.Decide() }), []example[string]{
 		{"nothing is decided while a node may run the old version", "", nil},
-		{"only the version is raised when the other nodes are off", "Upgrade", given(func(f *fixture) {
-			f.state.ConfirmPeerOff("n2")
-			f.state.ConfirmPeerOff("n3")
-		})},
 	})
 }

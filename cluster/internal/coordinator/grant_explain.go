@@ -37,6 +37,8 @@ func (c *Coordinator) explainObstacle(g *state.Group, o obstacle) api.Reason {
 		return reason(placement.ReasonWaitingTarget, o.node+" has not yet received the present configuration"+c.describeDisk(o.node))
 	case unheardSinceBoot:
 		return explainBootWithout(c.Self, o.node)
+	case upgradeAwaited:
+		return reason(placement.ReasonAwaited, "waiting for "+o.node+" to run the new version of Haven")
 	case unconfirmedStop:
 		return reason(placement.ReasonWaitingStop, c.whyStopIsUnknown(g, o.node))
 	case conflictOnTarget:

@@ -29,6 +29,7 @@ const (
 	targetBehind        // the target's report is older than the group's newest entry
 	targetLacksConfig   // the target does not know the present configuration
 	unheardSinceBoot    // the sole voter has booted, and has had no contact with the node
+	upgradeAwaited      // the log is inherited, and the node may still run the old version
 	unconfirmedStop     // the group may still run on the node
 	conflictOnTarget    // a group that must be apart may still run on the target
 	runningHooks        // the last owner is running its stop hook
@@ -70,6 +71,11 @@ func (c *Coordinator) obstaclesToStart(g *state.Group, target string) iter.Seq[o
 		}
 		for _, node := range c.log.State.AwaitedAfterBoot(g) {
 			if !yield(obstacle{kind: unheardSinceBoot, node: node}) {
+				return
+			}
+		}
+		for _, member := range c.membersToUpgrade() {
+			if !yield(obstacle{kind: upgradeAwaited, node: member}) {
 				return
 			}
 		}
