@@ -94,9 +94,8 @@ func (f *fake) newDaemon(dir string) {
 	f.agent = f.newAgent(dir)
 	f.agent.Attach(Host{
 		StateDir: dir, Secret: func(string) []byte { return make([]byte, 32) }, LinkUp: func(string) bool { return true },
-		Introduce:   func(context.Context, string, string) (string, error) { return "", errors.New("no response") },
-		IsUpgrading: func() bool { return false },
-		Report:      func(_ string, r replication.Report) { f.set(func() { f.reports = append(f.reports, r) }) },
+		Introduce: func(context.Context, string, string) (string, error) { return "", errors.New("no response") },
+		Report:    func(_ string, r replication.Report) { f.set(func() { f.reports = append(f.reports, r) }) },
 	})
 	f.agent.Configure(twoLinks)
 }

@@ -39,9 +39,10 @@ func TestNewServerIsSecuredWithoutACertificate(t *testing.T) {
 
 func TestOlderServerIsSecuredWhenItCanBe(t *testing.T) {
 	play(t, detached, func(f *fake) {
-		var upgrading atomic.Bool
-		upgrading.Store(true)
-		f.agent.host.IsUpgrading = upgrading.Load
+		if err := os.WriteFile(filepath.Join(f.agent.Dir, "fake.bookmark"), []byte("of an older version\n"), 0o600); err != nil {
+			f.t.Fatal(err)
+		}
+		f.errs["Certificates"] = ErrNoProof
 		expect := func(when string, unsecured, warns bool) {
 			f.t.Helper()
 			f.pass(time.Minute)
@@ -52,10 +53,6 @@ func TestOlderServerIsSecuredWhenItCanBe(t *testing.T) {
 			}
 		}
 		f.assign(followN2)
-		expect("beside an older version", true, false)
-		f.set(func() { f.errs["Certificates"] = ErrNoProof })
-		expect("without a certificate beside an older version", true, false)
-		upgrading.Store(false)
 		expect("without a certificate", true, true)
 		f.newDaemon(f.agent.Dir)
 		f.assign(followN2)

@@ -21,7 +21,7 @@ import (
 const (
 	// stateDir is not below the cluster state, because DRBD needs the helper even if an operator empties that directory.
 	stateDir = "/var/lib/haven-drbd"
-	// helperProgram is not in /run, which is usually mounted with noexec. Version 0.5.0 accepts a helper only by this name.
+	// helperProgram is not in /run, which is usually mounted with noexec. The kernel and the package know this name.
 	helperProgram = stateDir + "/drbdadm"
 	// ledgerFile ends with the next boot, like the settings in the kernel.
 	ledgerFile = "/run/haven-drbd.json"

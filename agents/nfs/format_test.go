@@ -51,7 +51,7 @@ func TestPinnedStateOpens(t *testing.T) {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 
-			// The group may fail over to version 0.5.0, which reads only the other files.
+			// The number is added, and the other files keep their layout.
 			wantFiles["format"] = "1\n"
 			wantFiles["statd/state"] = string(binary.NativeEndian.AppendUint32(nil, 43))
 			if files := filesOf(t, s); !maps.Equal(files, wantFiles) {

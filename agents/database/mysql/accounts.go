@@ -39,7 +39,7 @@ func (s *server) password() string { return fmt.Sprintf("Hv1-%.28s", s.Password(
 // still have the current password, whatever the server listens on.
 const probeAccount = sharedAccount + "_probe"
 
-// anyHost is the host of the accounts on an unsecured server. Haven 0.5 looks for these accounts.
+// anyHost is the host of the accounts on an unsecured server. Haven 0.5 has created these accounts.
 const anyHost = "%"
 
 // accounts has the hosts of each user. The servers have one account for each pair.
