@@ -15,6 +15,7 @@ if dpkg-query -W haven >/dev/null 2>&1 || rpm -q haven >/dev/null 2>&1; then
 fi
 case ${1:-install} in
 install)
+	sh package/installing
 	before=
 	[ ! -e /usr/sbin/havend ] || before=another
 	(cd files && find . -type d -exec sh -c 'for d; do [ -d "/$d" ] || install -d -m 755 "/$d"; done' sh {} + &&

@@ -48,6 +48,7 @@ overrides:
     depends: [/bin/sh, /usr/sbin/groupadd]
 
 scripts:
+  preinstall: etc/package/installing
   postinstall: etc/package/installed
   preremove: etc/package/removing
   postremove: etc/package/removed

@@ -232,13 +232,26 @@ chroot root sh -ec "$2"`
 		"rpm": {"rpm -i --nodeps /mnt/yum/*.$(uname -m).rpm", "rpm -e --nodeps haven"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			script := way.install + "; /usr/bin/haven --version; test -x /usr/sbin/havend; getent group haven haven-read; " +
+			script := besideOldDaemon(way.install) + way.install + "; /usr/bin/haven --version; test -x /usr/sbin/havend; getent group haven haven-read; " +
 				way.remove + "; test ! -e /usr/sbin/havend; test ! -e /usr/lib/systemd/system/havend.service"
 			if out, err := exec.Command("unshare", "--mount", "sh", "-ec", overlay, "sh", t.TempDir(), script).CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}
 		})
 	}
+}
+
+// besideOldDaemon returns a script which expects that an installation is refused on a member whose old daemon is stopped,
+// and replaces no file. The script leaves the machine without Haven.
+func besideOldDaemon(install string) string {
+	return `mkdir -p /var/lib/haven; touch /var/lib/haven/haven.db
+printf '#!/bin/sh\necho havend 0.5.0\n' | tee /usr/bin/haven >/usr/sbin/havend
+chmod +x /usr/bin/haven /usr/sbin/havend
+if (` + install + `) >/run/said 2>&1; then echo "the installation was not refused"; exit 1; fi
+grep 'haven node maintenance --all' /run/said
+grep -c 'echo havend' /usr/bin/haven; grep -c 'echo havend' /usr/sbin/havend; test ! -e /usr/lib/systemd/system/havend.service
+rm -r /var/lib/haven /usr/bin/haven /usr/sbin/havend
+`
 }
 
 func shell(t *testing.T, script string) string {

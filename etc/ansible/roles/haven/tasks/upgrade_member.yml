@@ -1,4 +1,5 @@
-# In maintenance mode the members need no contact with each other. That allows an upgrade from 0.4.0, whose messages differ.
+# In maintenance mode the members need no contact with each other. That allows an upgrade that skips a minor
+# version. The package refuses such an upgrade in any other mode.
 
 - name: Upgrade {{ haven_member }}
   when: inventory_hostname == haven_member
@@ -16,15 +17,6 @@
       vars:
         haven_failure: The upgrade has stopped before {{ haven_member }}
       when: haven_is_rolling
-
-    - name: Make sure that the version allows a rolling upgrade
-      ansible.builtin.assert:
-        that: not (haven_is_rolling and haven_running is match('0\.[0-4]\.'))
-        fail_msg: >-
-          {{ haven_member }} runs Haven {{ haven_running }}, which cannot be upgraded one member at a time.
-          Run `haven node maintenance --all`, then this playbook, and then `haven node ready --all`.
-          See /usr/share/doc/haven/how-to/upgrade.md.
-        quiet: true
 
     - name: Note which groups are running
       ansible.builtin.set_fact:
