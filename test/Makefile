@@ -26,12 +26,12 @@ CHAOS ?= 30m        # how long chaos and chaos-life run
 SEED ?= 0           # of the first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
 CLUSTERS ?= 3       # side by side: they mostly wait; chaos plays one at a time by default
-MIXED ?=            # a released version, such as 0.5.0: in chaos, members switch between it and this tree
+MIXED ?=            # a released version, such as 0.6.0: in chaos, members switch between it and this tree
 SOAK ?= 1h          # how long soak runs
 DATABASE ?= postgresql # of chaos-databases: postgresql, mariadb or mysql; several run side by side
 FAULTS ?= 50        # for each database
 NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
-RELEASE ?=          # a released version, such as 0.5.0: chaos-databases upgrades from it, bench-databases compares with it
+RELEASE ?=          # a released version, such as 0.6.0: chaos-databases upgrades from it, bench-databases compares with it
 DATA ?= 500         # MB in the database
 STORAGE ?= drbd     # of chaos-nfs: drbd, plain or shared
 COMPARE ?=          # a directory with another havend and haven, whose stalls chaos-nfs measures too
@@ -183,7 +183,7 @@ lab-systemd: lab-packages ## play scenarios on containers with a real systemd (D
 lab-agent: ## test the systemd agent in a container with a real systemd
 	@cd .. && HAVEN_TEST_SYSTEMD=lab $(GOTEST) -- -count 1 -timeout 20m -run '^TestReal$$' ./agents/systemd
 
-releases: ## build the released versions from git's history, once, as bin/v0.5.0 and so on
+releases: ## build the released versions from git's history, once, as bin/v0.6.0 and so on
 	@../scripts/test-upgrade
 
 lab-upgrade: lab-package ../bin/play ## upgrade from the released versions to this tree (LABS="namespaces systemd")
@@ -197,7 +197,7 @@ keepalived-pairs: build ## apply the same faults to pairs of real keepalived, an
 	@cd .. && HAVEN_TEST_PAIRS=$$PWD/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/lab/pairs
 
 ##@ Chaos runs (SEED=n repeats a run):
-chaos: build ../bin/chaos $(if $(strip $(MIXED)),releases) ## apply random faults and work by hand to real daemons for CHAOS, and audit them (STEPS=n, MIXED=0.5.0)
+chaos: build ../bin/chaos $(if $(strip $(MIXED)),releases) ## apply random faults and work by hand to real daemons for CHAOS, and audit them (STEPS=n, MIXED=0.6.0)
 	@cd .. && bin/chaos -mix faults,hands -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) \
 		-clusters $(call default,CLUSTERS,1) $(addprefix -mixed=bin/v,$(MIXED))
 

@@ -66,7 +66,7 @@ func run(ctx context.Context) error {
 	mixNames := flag.String("mix", faultsMix.name, "what happens to the clusters: faults, hands, life or soak; faults,hands plays both in turn")
 	shapeName := flag.String("shape", "", "only the shapes of clusters whose name contains this")
 	interval := flag.Duration("interval", soakMix.interval, "between the beginnings of two steps of the soak; 0: as fast as possible")
-	released := flag.String("mixed", "", "mix the versions in each cluster: the directory with a release's havend and haven, such as bin/v0.5.0")
+	released := flag.String("mixed", "", "mix the versions in each cluster: the directory with a release's havend and haven, such as bin/v0.6.0")
 	mutated := flag.String("mutants", "", "take out the fixes of mutants.go that match this, and expect a complaint for each")
 	o, err := campaign.ParseFlags(campaign.Options{Length: 30 * time.Minute, Verbose: true})
 	if err != nil {

@@ -38,7 +38,7 @@ func TestOneMemberKeepsTheReleasedVersion(t *testing.T) {
 
 func TestOnlyFixedClustersHaveMixedVersions(t *testing.T) {
 	for _, m := range mixes {
-		_, err := m.withMixedVersions("bin/v0.5.0")
+		_, err := m.withMixedVersions("bin/v0.6.0")
 		if want := m.name == "faults" || m.name == "hands"; (err == nil) != want {
 			t.Errorf("the mix %s with mixed versions: %v", m.name, err)
 		}

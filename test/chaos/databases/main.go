@@ -49,7 +49,7 @@ func run(ctx context.Context) (err error) {
 	flag.IntVar(&o.size, "size", 500, "of the data, in MB")
 	flag.IntVar(&o.debian, "debian", image.DefaultRelease, "the hosts' release; 13 has PostgreSQL 17 and MariaDB 11.8")
 	flag.IntVar(&o.runs, "bench", 0, "measure each outage this often, and compare PostgreSQL's with Patroni's")
-	flag.StringVar(&o.from, "from", "", "a released version, such as 0.5.0: upgrade from it before the first fault; with -bench, compare with it")
+	flag.StringVar(&o.from, "from", "", "a released version, such as 0.6.0: upgrade from it before the first fault; with -bench, compare with it")
 	flag.IntVar(&o.rate, "rate", 300, "pgbench's transactions per second")
 	limit := flag.Duration("limit", 0, "how long to wait for anything; 0: two minutes, and as much again for 500 MB")
 	flag.DurationVar(&o.slow, "slow", time.Hour, "also print the logs of a fault whose outage is longer")

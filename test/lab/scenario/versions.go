@@ -9,16 +9,16 @@ import (
 var versionNumber = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
 
 func readFrom(r *reader) {
-	version := r.word("a version such as 0.5.0")
+	version := r.word("a version such as 0.6.0")
 	if !versionNumber.MatchString(version) {
-		r.fail(version, version+" is not a released version of Haven", "such as 0.5.0")
+		r.fail(version, version+" is not a released version of Haven", "such as 0.6.0")
 	}
 	r.scenario.From = version
 }
 
 func readDowngrade(r *reader) action {
 	if r.scenario.From == "" {
-		r.fail("downgrade", "there is no version to go back to", "a line such as: from 0.5.0")
+		r.fail("downgrade", "there is no version to go back to", "a line such as: from 0.6.0")
 	}
 	return hostStep{verb: "downgrade", hosts: r.members(r.word("a host"))}
 }

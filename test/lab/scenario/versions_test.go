@@ -28,7 +28,7 @@ func (l *installingLab) Put(_ context.Context, path string, content []byte, _ fs
 }
 
 func TestMembersChangeTheirVersion(t *testing.T) {
-	s, err := Parse("x.txt", "lab namespaces\nnodes n1\nfrom 0.5.0\nupgrade n1\ndowngrade n1\n")
+	s, err := Parse("x.txt", "lab namespaces\nnodes n1\nfrom 0.6.0\nupgrade n1\ndowngrade n1\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestMembersChangeTheirVersion(t *testing.T) {
 		t.Fatalf("without the release's programs, got %v, want advice on how to build them", err)
 	}
 
-	dir := filepath.Join(player.Repository, "bin/v0.5.0")
+	dir := filepath.Join(player.Repository, "bin/v0.6.0")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
