@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/control/health"
+	"haven/problem"
 	"haven/test/chaos/remedy"
 )
 
@@ -125,26 +126,40 @@ func (p *player) overrides() (lines []string) {
 func (p *player) followStatus(lost string) {
 	var lines []string
 	for _, node := range p.consoles() {
-		for _, found := range health.Assess(*p.world.Status(node), nil).Problems {
+		s := p.world.Status(node)
+		for _, found := range health.Assess(*s, nil).Problems {
 			p.tracef("%s says: %s; %q; fix: %q", node, found.Headline, found.Cause, found.Fix)
 			for _, c := range remedy.Commands(node, found.Headline, found.Fix) {
 				lines = append(lines, translate(c))
 			}
 			lines = append(lines, powerCommands(node, found.Fix, lost)...)
-			if old := oldStatePattern.FindStringSubmatch(found.Cause); old != nil {
-				lines = append(lines, "kill "+old[1], "replace "+old[1], "restart "+old[1])
-			}
+			lines = append(lines, stateCommands(s, found)...)
 		}
 	}
 	for i, line := range lines {
-		if line != "" && !slices.Contains(lines[:i], line) {
-			p.do(line)
+		if line == "" || slices.Contains(lines[:i], line) {
+			continue
+		}
+		for command := range strings.SplitSeq(line, "; ") {
+			p.do(command)
 		}
 	}
 }
 
 // oldStatePattern matches the advice for a node that may have been restored, which the status gives with the cause.
 var oldStatePattern = regexp.MustCompile(`was restored from a backup or snapshot: stop havend on (n\d), delete its /var/lib/haven`)
+
+// stateCommands returns the steps for a node whose cluster state is outdated or gone. The administrator empties the state.
+// If the others then lack a quorum, the node counts as missing, although it has power.
+func stateCommands(s *api.Status, found problem.Problem) (lines []string) {
+	if old := oldStatePattern.FindStringSubmatch(found.Cause); old != nil {
+		lines = append(lines, strings.ReplaceAll("kill NODE; replace NODE; restart NODE", "NODE", old[1]))
+	}
+	if empty := confirmPattern.FindStringSubmatch(found.Fix); empty != nil && slices.Contains(s.Lost, empty[1]) {
+		lines = append(lines, "order "+s.Node+" confirm "+empty[1])
+	}
+	return lines
+}
 
 var forcePattern = regexp.MustCompile(`haven resource move (\S+) (n\d) --force`)
 
