@@ -113,7 +113,9 @@ func instanceFix(c api.CheckStatus, general string) string {
 	case api.InstanceRestarting:
 		return lines("wait: the service is being started or restarted", "if that hangs, "+runOn(c.Node, "systemctl status "+unit))
 	case api.InstanceDown:
-		return lines(general, "for details, "+runOn(c.Node, "systemctl status "+unit))
+		// The service may also hang since the start that has followed its end.
+		return lines(general, "for details, "+runOn(c.Node, "systemctl status "+unit),
+			"if the service is active, but hangs, "+runOn(c.Node, "systemctl restart "+unit))
 	}
 	return lines(general, "if the service hangs, "+runOn(c.Node, "systemctl restart "+unit))
 }
@@ -202,6 +204,9 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 	case runs:
 		return problem.Crit, "%s is still running %s"
 	case here.Code == placement.ReasonNeeds:
+		return problem.Warn, "%s cannot run %s"
+	case here.Code == placement.ReasonStrict && g.Owner == "" && a.isOfService(need.Check):
+		// The fix of the check names the restart that may bring the group back.
 		return problem.Warn, "%s cannot run %s"
 	}
 	return problem.OK, ""

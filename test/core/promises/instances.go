@@ -42,6 +42,17 @@ func (o *oracle) servingUnits(g config.Group, node string) (units []config.Resou
 	return units, true
 }
 
+// failsStrictly reports whether a service with a strict check does not answer on some machine. Promise 5 names that as its
+// exception.
+func (o *oracle) failsStrictly() bool {
+	return slices.ContainsFunc(o.world.Machines(), func(m simulation.Machine) bool {
+		return slices.ContainsFunc(m.Services, func(s simulation.Service) bool {
+			isStrict := func(g config.Group) bool { return slices.Contains(g.Needs, config.Need{Check: s.Name, Strict: true}) }
+			return m.Powered && !s.Answers && slices.ContainsFunc(o.groups(), isStrict)
+		})
+	})
+}
+
 // judgeUnits judges promise 4 for the units of all machines, once the groups run and no request holds anything back.
 func (o *oracle) judgeUnits() {
 	describeStopped := func() string {

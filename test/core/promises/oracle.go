@@ -153,7 +153,7 @@ func (o *oracle) crashService(g config.Group, service string) {
 
 // cutPowerIfOK judges promise 5 by the status of a node. It cuts the power of the machine that runs g.
 func (o *oracle) cutPowerIfOK(node string, g config.Group) {
-	if !o.saysOK(node) {
+	if !o.saysOK(node) || o.failsStrictly() {
 		return
 	}
 	if owner := o.ownerOf(g); owner != "" {
