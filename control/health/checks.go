@@ -203,13 +203,16 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 		return problem.Crit, "%s keeps running %s, because no other node can take over"
 	case runs:
 		return problem.Crit, "%s is still running %s"
-	case here.Code == placement.ReasonNeeds:
-		return problem.Warn, "%s cannot run %s"
-	case here.Code == placement.ReasonStrict && g.Owner == "" && a.isOfService(need.Check):
-		// The fix of the check names the restart that may bring the group back.
+	case here.Code == placement.ReasonNeeds, a.isKeptDownByService(g, need, here):
 		return problem.Warn, "%s cannot run %s"
 	}
 	return problem.OK, ""
+}
+
+// isKeptDownByService reports whether a group has no owner, and a node is ruled out by the strict check of a service that
+// runs on all nodes. The fix of that check names the restart that may bring the group back.
+func (a *assessment) isKeptDownByService(g api.GroupStatus, need config.Need, here api.Reason) bool {
+	return g.Owner == "" && here.Code == placement.ReasonStrict && a.isOfService(need.Check)
 }
 
 // isOfService reports whether a check is that of a service that runs on all nodes.

@@ -163,7 +163,10 @@ func (ln *Node) mayStopUnit(unit string) bool {
 		}
 		g := ln.loggedGroup(lg)
 		isOutdated := g == nil || g.Removed() || !state.SameResources(lg.def.Resources, g.Spec.Resources)
-		hasUnit := slices.ContainsFunc(lg.def.Resources, func(r config.Resource) bool { return serviceName(r.Agent) == serviceName(unit) })
+		hasUnit := slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
+			isGone := lr.trimmed && lr.state() == api.ResourceStopped
+			return serviceName(lr.def.Agent) == serviceName(unit) && !isGone
+		})
 		return hasUnit || reported == api.GroupStopping || isOutdated && !ln.leaseExpired
 	})
 }
