@@ -106,7 +106,7 @@ func TestImportsPointOneWay(t *testing.T) {
 // eventLoop is the package that holds the core.
 const eventLoop = "cmd/havend/internal/eventloop"
 
-// trusted lists the folders that somebody must read to trust a failover.
+// trusted lists the folders that take part in a failover.
 var trusted = []string{
 	eventLoop, "cmd/havend/internal/configfile", "cmd/havend/internal/sdnotify", "cmd/havend/internal/logging",
 	"cmd/havend/internal/units",
@@ -136,19 +136,43 @@ func TestOnlyTheEventLoopHoldsTheCore(t *testing.T) {
 	}
 }
 
-func TestDocsNameTheTrustedFolders(t *testing.T) {
+// architectureSection returns the text below a heading of ARCHITECTURE.md.
+func architectureSection(t *testing.T, heading string) string {
+	t.Helper()
 	text, err := os.ReadFile(path.Join(root, "ARCHITECTURE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "\n## What you must read to trust a failover\n")
+	_, section, found := strings.Cut(string(text), "\n## "+heading+"\n")
+	if !found {
+		t.Fatalf("ARCHITECTURE.md has no section %q", heading)
+	}
 	section, _, _ = strings.Cut(section, "\n## ")
+	return section
+}
+
+func TestDocsNameTheTrustedFolders(t *testing.T) {
+	section := architectureSection(t, "The folders that take part in a failover")
 	var named []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1) {
 		named = append(named, row[1])
 	}
 	if !slices.Equal(slices.Sorted(slices.Values(named)), slices.Sorted(slices.Values(trusted))) {
 		t.Errorf("ARCHITECTURE.md names %q, and the test of imports %q", named, trusted)
+	}
+}
+
+func TestDocsNamePackagesToRead(t *testing.T) {
+	section := architectureSection(t, "What you must read to trust a failover")
+	names := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(section, -1)
+	if len(names) == 0 {
+		t.Fatal("ARCHITECTURE.md names no package to read")
+	}
+	for _, name := range names {
+		isInPackage := func(f sourceFile) bool { return path.Dir(f.path) == name[1] }
+		if !slices.ContainsFunc(productFiles(t), isInPackage) {
+			t.Errorf("ARCHITECTURE.md names %s, which is no package of the product", name[1])
+		}
 	}
 }
 
