@@ -67,7 +67,9 @@ func (r *reader) readNode(s Source, text string) *node {
 
 	global := top.merged("global_defs")
 	n.alert = r.readAlert(global, top)
-	r.readStrict(global)
+	r.strictFile = global.flag("vrrp_strict")
+	r.strictLine = global.last("vrrp_strict")
+	r.vrrpVersion = global.last("vrrp_version").word(1)
 	r.nic = global.last("default_interface").word(1)
 	r.scriptUser = global.last("script_user")
 	r.scriptSecurity = global.last("enable_script_security")
@@ -177,7 +179,9 @@ type reader struct {
 	scriptUser     *statement
 	scriptSecurity *statement // enable_script_security
 	strictFile     bool       // vrrp_strict
-	nic            string     // default_interface
+	strictLine     *statement
+	vrrpVersion    string
+	nic            string // default_interface
 }
 
 func newReader() *reader {

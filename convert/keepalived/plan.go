@@ -16,10 +16,11 @@ type planner struct {
 	files     statement // the files of all nodes, concatenated
 	addresses []string  // of all groups
 	markers   []string  // one address of each group that has any
+	filtered  []string  // the addresses to which keepalived may drop packets
 }
 
 func buildPlan(c *config.Cluster, nodes []*node) changeover.Plan {
-	h := planner{Cluster: c}
+	h := planner{Cluster: c, filtered: filteredAddresses(nodes)}
 	for _, n := range nodes {
 		h.files.block = append(h.files.block, n.top.block...)
 	}
@@ -32,7 +33,7 @@ func buildPlan(c *config.Cluster, nodes []*node) changeover.Plan {
 		}
 	}
 	return changeover.Plan{
-		Steps:    slices.Concat(h.stopKeepalived(), changeover.AdoptionSteps(c), h.removeLeftovers()),
+		Steps:    slices.Concat([]changeover.Step{h.testFilter()}, h.stopKeepalived(), changeover.AdoptionSteps(c), h.removeLeftovers()),
 		Rollback: append(changeover.StopHaven(c), h.startKeepalived()...),
 	}
 }
@@ -87,10 +88,11 @@ func (h *planner) stopKeepalived() []changeover.Step {
 	return []changeover.Step{first, last}
 }
 
-// removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
+// removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted. It leaves
+// the firewall alone: see testFilter.
 func (h *planner) removeLeftovers() []changeover.Step {
 	s := changeover.Step{
-		Description: "Remove the interfaces, routes and firewall rules that keepalived has left behind. Haven does not need them.",
+		Description: "Remove the interfaces and routes that keepalived has left behind. Haven does not need them.",
 		Nodes:       changeover.NodeNames(h.Cluster),
 	}
 	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
@@ -101,13 +103,6 @@ func (h *planner) removeLeftovers() []changeover.Step {
 		for _, protocol := range keepalivedProtocols {
 			s.Commands = append(s.Commands,
 				fmt.Sprintf("ip%s route flush table all exact %s proto %d", changeover.FamilyFlag(r.To.Addr()), r.To, protocol))
-		}
-	}
-	if h.has("vrrp_strict", "strict_mode", "no_accept") {
-		s.Description += " If iptables has rules that drop packets to the virtual IPs, delete them too."
-		for _, family := range []string{"ip", "ip6"} { // add the table first, so that the deletion cannot fail
-			s.Commands = append(s.Commands,
-				fmt.Sprintf("if command -v nft; then nft 'add table %[1]s keepalived; delete table %[1]s keepalived'; fi", family))
 		}
 	}
 	return []changeover.Step{s}

@@ -36,7 +36,6 @@ var unsupportedKeywords = []struct{ keywords, instead string }{
 	{"static_ipaddress static_routes static_rules static_track_group track_group",
 		"move static settings to the system's network configuration"},
 	{"use_vmac* use_ipvlan", "clients see the node's own MAC address, and are notified when a virtual IP moves"},
-	{"no_accept strict_mode", "Haven drops no packets to the virtual IPs; add a firewall rule if that was intended"},
 	{"track_bfd bfd_instance", "use a ping check to monitor that neighbor: Haven does not support BFD"},
 	{"enable_snmp* enable_traps snmp_* enable_dbus dbus_* json_version state_dump_file stats_dump_file",
 		"use haven status --json, haven history or metrics = \":9694\""},
@@ -58,7 +57,7 @@ var supportedKeywords = strings.Fields(`global_defs notification_email notificat
 	connect_timeout connect_port connect_ip bindto retry nb_get_retry delay_before_retry url path status_code digest virtualhost
 	misc_path misc_timeout misc_dynamic helo_name enable_sni sni_name regex
 	advert_int authentication dont_track_primary enable_script_security
-	script_user smtp_alert lvs_sync_daemon lvs_timeouts quorum_max terminate_delay fork_delay sync_group_tracking_weight`)
+	no_accept strict_mode script_user smtp_alert lvs_sync_daemon lvs_timeouts quorum_max terminate_delay fork_delay sync_group_tracking_weight`)
 
 // adviceIndex returns a keyword's index in unsupportedKeywords, or -1.
 func adviceIndex(keyword string) int {

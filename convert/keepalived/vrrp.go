@@ -34,6 +34,7 @@ type instance struct {
 	virtualMAC string        // the interface that use_vmac creates; empty: none
 
 	listsAddresses bool // valid or not
+	mayFilter      bool // the strict mode asks keepalived to drop packets to the addresses
 }
 
 // address is a line of virtual_ipaddress.
@@ -167,6 +168,7 @@ func (r *reader) readInstance(s *statement) *instance {
 	i.nic = cmp.Or(s.last("interface").word(1), r.nic)
 	i.deadtime = r.masterDownInterval(s)
 	r.readAddressesAndRoutes(s, i)
+	r.readFilter(s, i)
 	return i
 }
 
@@ -304,22 +306,9 @@ func (a address) text() string {
 	return word
 }
 
-// readStrict warns that clients can reach the addresses without vrrp_strict.
-func (r *reader) readStrict(global *statement) {
-	r.strictFile = global.flag("vrrp_strict")
-	if r.strictFile {
-		r.warn(global.last("vrrp_strict").place,
-			"with vrrp_strict keepalived drops packets to the virtual IPs; with Haven clients can reach them",
-			"add a firewall rule, if that was intended")
-	}
-}
-
 // isStrict reports whether an instance follows RFC 5798 strictly. Then only the owner of the addresses
 // begins as MASTER, and there is no preempt_delay.
 func (r *reader) isStrict(instance *statement) bool {
-	if instance.flag("strict_mode") {
-		r.unsupported["strict_mode"] = true
-	}
 	return instance.flagOr("strict_mode", r.strictFile)
 }
 
