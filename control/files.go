@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"haven/control/internal/wire"
 )
@@ -27,9 +28,28 @@ type FilesCopy struct {
 	// Outdated names the services that run on all nodes, and that need a reload on Node after the copy.
 	Outdated []string `json:"outdated,omitempty"`
 	Error    string   `json:"error,omitempty"`
+	// OnlyPublic is Node's word that Diff quotes only files that everybody may read. Version 0.6.0 quotes any file.
+	OnlyPublic bool `json:"only_public,omitempty"`
 }
 
-// CopyFiles returns the result for each node concerned.
+// CopyFiles returns the result for each node concerned. A Diff quotes only files that everybody may read.
 func (c *Client) CopyFiles(ctx context.Context, r FilesRequest) ([]FilesCopy, error) {
-	return call[[]FilesCopy](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/files/copy", r)
+	copies, err := call[[]FilesCopy](ctx, c, wire.RequestTimeout, http.MethodPost, "/v1/files/copy", r)
+	for i, each := range copies {
+		if each.Diff != "" && !each.OnlyPublic {
+			copies[i].Diff = withoutContents(each.Diff) + "the contents are not shown until all nodes run the same version of Haven\n"
+		}
+	}
+	return copies, err
+}
+
+// withoutContents returns the lines of a Diff that say what happens to a path. A quoted line begins with a sign or a space.
+func withoutContents(diff string) string {
+	var b strings.Builder
+	for line := range strings.Lines(diff) {
+		if verb, _, _ := strings.Cut(line, " "); verb == "create" || verb == "change" || verb == "remove" {
+			b.WriteString(line)
+		}
+	}
+	return b.String()
 }

@@ -20,7 +20,12 @@ func (differing) CopyFiles(_ context.Context, r control.FilesRequest) ([]control
 	if r.Plans["n2"] == "1234" {
 		return []control.FilesCopy{{Node: "n2", Plan: "1234", Backup: "/var/lib/haven/previous-files/20260314-010000.000.tar"}}, nil
 	}
-	copies := []control.FilesCopy{{Node: "n2", Plan: "1234", Diff: "-old\n+new\n"}}
+	copies := []control.FilesCopy{{Node: "n2", Plan: "1234", Diff: "-old\n+new\n", OnlyPublic: true}}
+	if r.From == "n4" { // as version 0.6.0 answers
+		return []control.FilesCopy{{Node: "n2", Plan: "1234",
+			Diff: "change /etc/key on n2\ndiff n2:/etc/key n4:/etc/key\n--- n2:/etc/key\n+++ n4:/etc/key\n@@ -1,2 +1,2 @@\n" +
+				" change SECRET\n-SECRET 1\n+SECRET 2\nremove /etc/dir on n2\n"}}, nil
+	}
 	if r.From != "n1" {
 		copies = append(copies, control.FilesCopy{Node: "n1", Error: "n1 is not online: repeat the command when it is"})
 	}
@@ -34,5 +39,5 @@ func TestCopy(t *testing.T) {
 	x.Socket = controltest.Serve(t, differing{x.Daemon}, x.Journal)
 	clitest.Golden(t, "files", x.Show(t, "files copy web", "files copy web --from n1 --dry-run", "files copy web --from n1",
 		"files copy web --from n1 --yes", "--json files copy web --from n1 --yes", "files copy web --from n3 --yes",
-		"files copy db --from n1"))
+		"files copy db --from n1", "files copy web --from n4 --dry-run", "--json files copy web --from n4 --yes"))
 }

@@ -88,6 +88,7 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 	}
 	if r.Plans == nil {
 		result.Diff = plan.Diff(s.opts.Node, r.From)
+		result.OnlyPublic = true
 		return result, nil
 	}
 	if r.Plans[s.opts.Node] != result.Plan {
@@ -154,7 +155,7 @@ func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.P
 		return nil, here.Failure
 	}
 	set = set.With(there.Used, s.opts.Node)
-	return set.Plan(here.Manifest, there.Manifest, func(names []string) (map[string][]byte, error) {
+	return set.Plan(here.Manifest, there.Manifest, func(names []string) (servicefiles.Contents, error) {
 		a, err := ask(query{Known: fingerprint(there.inventory), Read: names})
 		return a.Contents, err
 	})

@@ -81,10 +81,10 @@ type inventory struct {
 
 // answer is the reply to a query.
 type answer struct {
-	inventory                    // Manifest is nil if the caller knows this inventory already
-	Contents   map[string][]byte `json:"contents,omitempty"`
-	Failure    *failure          `json:"failure,omitempty"`
-	Installing bool              `json:"installing,omitempty"` // a package manager is running on the answering node
+	inventory // Manifest is nil if the caller knows this inventory already
+	servicefiles.Contents
+	Failure    *failure `json:"failure,omitempty"`
+	Installing bool     `json:"installing,omitempty"` // a package manager is running on the answering node
 }
 
 func fingerprint(v any) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(peers.JSON(v)))) }

@@ -38,7 +38,7 @@ func (p *Plan) Backup() ([]byte, error) {
 		if err := archive.WriteHeader(header); err != nil {
 			return nil, err
 		}
-		if _, err := archive.Write(p.here[d.Path]); err != nil {
+		if _, err := archive.Write(p.here.Files[d.Path]); err != nil {
 			return nil, err
 		}
 	}
@@ -79,7 +79,7 @@ func (p *Plan) Apply() error {
 
 func (t *transaction) run(p *Plan) error {
 	for _, d := range p.Differences {
-		if err := t.stage(d, p.there[d.Path]); err != nil {
+		if err := t.stage(d, p.there.Files[d.Path]); err != nil {
 			return fmt.Errorf("cannot write %s: %w", d.Path, err)
 		}
 	}

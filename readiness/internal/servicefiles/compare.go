@@ -185,8 +185,9 @@ func (e Entry) String() string {
 
 // Read returns the contents of those names that are files in m, this node's manifest. It fails if a file has changed
 // since, or if the files are too large together.
-func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
+func (s Set) Read(m Manifest, names []string) (Contents, error) {
 	contents := map[string][]byte{}
+	var public []string
 	room := maxCopied
 	for _, name := range names {
 		if m[name].Kind != File || m[name].Rule != MustBeEqual {
@@ -200,16 +201,19 @@ func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
 		room -= len(contents[name])
 		switch {
 		case room < 0:
-			return nil, fmt.Errorf("with %s, the files that differ exceed %s: copy the large ones by hand, as with rsync -a",
+			return Contents{}, fmt.Errorf("with %s, the files that differ exceed %s: copy the large ones by hand, as with rsync -a",
 				name, phrase.Size(maxCopied))
 		case err == nil && s.digest(name, contents[name]) != m[name].Content:
 			err = errChanged
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cannot read %s: %w", name, err)
+			return Contents{}, fmt.Errorf("cannot read %s: %w", name, err)
+		}
+		if isPublic(name) {
+			public = append(public, name)
 		}
 	}
-	return contents, nil
+	return Contents{Files: contents, Public: public}, nil
 }
 
 // Plan is what a copy from another node would do on this node.
@@ -218,12 +222,12 @@ type Plan struct {
 	Remaining   []Difference // what the operator has to do afterwards; each has ByHand
 	// ToReview are the files that get a new line with a node's name, address or number, which may be the wrong node's.
 	ToReview    []string
-	here, there map[string][]byte // the contents of the differing files, before and after
+	here, there Contents // of the differing files, before and after
 }
 
 // Plan prepares a copy, and changes nothing. read has the other node Read some of its files. The error says why the
 // copy is impossible.
-func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]byte, error)) (*Plan, error) {
+func (s Set) Plan(here, there Manifest, read func(names []string) (Contents, error)) (*Plan, error) {
 	p := &Plan{}
 	p.Differences, p.Remaining = divide(s.Compare(here, there), there)
 	roots := s.roots()
@@ -251,12 +255,12 @@ func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]
 		if d.There.Kind != File {
 			continue
 		}
-		content, wasRead := p.there[d.Path]
+		content, wasRead := p.there.Files[d.Path]
 		if !wasRead || s.digest(d.Path, content) != d.There.Content {
 			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, errChanged)
 		}
-		p.there[d.Path] = s.merge(d, content, p.here[d.Path])
-		if !s.isListed(d.Path) && s.gainsNodeLine(p.here[d.Path], p.there[d.Path]) {
+		p.there.Files[d.Path] = s.merge(d, content, p.here.Files[d.Path])
+		if !s.isListed(d.Path) && s.gainsNodeLine(p.here.Files[d.Path], p.there.Files[d.Path]) {
 			p.ToReview = append(p.ToReview, d.Path)
 		}
 	}
@@ -356,17 +360,22 @@ func (d Difference) action(node string) string {
 	return fmt.Sprintf("change %s on %s: %s → %s", d.Path, node, d.Here, d.There)
 }
 
-// Diff shows the plan to an operator: a line for each path, and the changes to its text.
+// Diff shows the plan to an operator: a line for each path, and the changes to its text if that is public on both nodes.
+// The output often ends up in a log or a mail.
 func (p *Plan) Diff(thisNode, otherNode string) string {
 	var b strings.Builder
 	for _, d := range p.Differences {
 		b.WriteString(process.Printable(d.action(thisNode)) + "\n")
-		before, after := p.here[d.Path], p.there[d.Path]
-		if isShown(before) && isShown(after) {
+		before, after := p.here.Files[d.Path], p.there.Files[d.Path]
+		switch {
+		case bytes.Equal(before, after):
+		case !p.isPublic(d):
+			b.WriteString("the content is not shown: the file is not known to be readable by everybody on both nodes\n")
+		case !isShown(before), !isShown(after):
+			b.WriteString("the content is not shown: it is binary, or has a private key\n")
+		default:
 			name := process.Printable(d.Path)
 			b.Write(diff.Diff(thisNode+":"+name, before, otherNode+":"+name, after))
-		} else if !bytes.Equal(before, after) {
-			b.WriteString("the content is not shown: it is binary, or has a private key\n")
 		}
 	}
 	return strings.Map(func(r rune) rune { // a file must not control the terminal, and hide a part of the diff
@@ -375,6 +384,12 @@ func (p *Plan) Diff(thisNode, otherNode string) string {
 		}
 		return unicode.ReplacementChar
 	}, b.String())
+}
+
+// isPublic reports whether everybody may read the old and the new content of a path, also where the copy puts the latter.
+func (p *Plan) isPublic(d Difference) bool {
+	return (d.Here.Kind != File || slices.Contains(p.here.Public, d.Path)) &&
+		(d.There.Kind != File || slices.Contains(p.there.Public, d.Path) && isPublic(d.Path))
 }
 
 func isShown(content []byte) bool {

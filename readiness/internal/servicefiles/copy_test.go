@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,13 +27,14 @@ type pair struct {
 	dir      string
 	set      Set
 	there    Manifest
-	contents map[string][]byte
+	contents Contents
 }
 
 func newPair(t *testing.T) *pair {
 	t.Chdir(t.TempDir())
 	dir, err := os.Getwd()
 	must(t, err)
+	must(t, os.Chmod(filepath.Dir(dir), 0o755)) // a diff quotes only what everybody may read
 	return &pair{T: t, dir: dir, set: Set{Listed: []string{dir + "/etc"}, Local: []string{"*.own"}}}
 }
 
@@ -65,7 +67,9 @@ func (p *pair) handOver() {
 }
 
 func (p *pair) plan() (*Plan, error) {
-	return p.set.Plan(p.scan(), p.there, func([]string) (map[string][]byte, error) { return maps.Clone(p.contents), nil })
+	return p.set.Plan(p.scan(), p.there, func([]string) (Contents, error) {
+		return Contents{Files: maps.Clone(p.contents.Files), Public: p.contents.Public}, nil
+	})
 }
 
 func (p *pair) differences() string {
@@ -109,7 +113,7 @@ func differingPair(t *testing.T) *pair {
 	p := newPair(t)
 	p.create("etc/a=new\n", "etc/key=PRIVATE KEY 2", "etc/link->a", "etc/mode=", "etc/new/b=\x1b[2J\n", "etc/same=", "etc/z->a")
 	must(t, os.Chmod("etc/mode", 0o600))
-	must(t, os.Chmod("etc", 0o750))
+	must(t, os.Chmod("etc", 0o751))
 	p.handOver()
 	p.create("etc/a=old\n", "etc/key=PRIVATE KEY 1", "etc/link->same", "etc/mode=", "etc/old/c=3", "etc/same=", "etc/x.own=", "etc/z=")
 	return p
@@ -173,7 +177,7 @@ func TestRefusedCopies(t *testing.T) {
 	forge := func(name string) func(*pair) {
 		return func(p *pair) {
 			p.there[p.dir+name] = p.there[p.dir+"/etc/a"]
-			p.contents[p.dir+name] = p.contents[p.dir+"/etc/a"]
+			p.contents.Files[p.dir+name] = p.contents.Files[p.dir+"/etc/a"]
 		}
 	}
 	for _, test := range []struct {
@@ -184,7 +188,7 @@ func TestRefusedCopies(t *testing.T) {
 		{forge("/etc/link/x"), "not among"},
 		{forge("/etc/x.own"), "not among"},
 		{func(p *pair) { p.there[p.dir+"/etc/link"] = p.there[p.dir+"/etc"] }, "move one of them away"},
-		{func(p *pair) { p.contents[p.dir+"/etc/a"] = []byte("later") }, "just been changed"},
+		{func(p *pair) { p.contents.Files[p.dir+"/etc/a"] = []byte("later") }, "just been changed"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "no such user"} }, "does not exist on this node"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "0", Group: "root"} }, "is root on this one"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "root", Group: "0"} }, "is root on this one"},
@@ -206,7 +210,7 @@ func TestEmptyFileThatIsRemovedMeanwhile(t *testing.T) {
 	p := newPair(t)
 	p.create("etc/empty=")
 	p.handOver()
-	p.contents = nil
+	p.contents = Contents{}
 	if _, err := p.plan(); !errors.Is(err, errChanged) {
 		t.Errorf("got %v", err)
 	}
@@ -222,6 +226,70 @@ func (p *pair) setACL(name, kind string) {
 	acl, err := binary.Append(binary.LittleEndian.AppendUint32(nil, version), binary.LittleEndian, entries)
 	must(p.T, err)
 	must(p.T, unix.Setxattr(name, "system.posix_acl_"+kind, acl, 0))
+}
+
+func TestDiffQuotesOnlyWhatEverybodyMayRead(t *testing.T) {
+	chmod := func(name string, mode os.FileMode) func(*pair) {
+		return func(p *pair) { must(p.T, os.Chmod(name, mode)) }
+	}
+	acl := func(name string, mode os.FileMode) func(*pair) {
+		return func(p *pair) {
+			p.setACL(name, "access")
+			must(p.T, os.Chmod(name, mode))
+		}
+	}
+	// Each of these hides etc/dir/file from somebody.
+	for name, hide := range map[string]func(*pair){
+		"the mode":                 chmod("etc/dir/file", 0o640),
+		"a mode against one group": chmod("etc/dir/file", 0o604),
+		"the directory":            chmod("etc/dir", 0o750),
+		"a directory further up":   chmod("etc", 0o700),
+		"an ACL":                   acl("etc/dir/file", 0o644),
+		"the directory's ACL":      acl("etc/dir", 0o755),
+		"the destination of a link": func(p *pair) {
+			must(p.T, os.Mkdir("etc/closed", 0o700))
+			must(p.T, os.Rename("etc/dir", "etc/closed/dir"))
+			p.create("etc/dir->closed/dir")
+		},
+	} {
+		for _, where := range []string{"there", "here", "there, and missing here", "here, and missing there", "nowhere"} {
+			t.Run(name+" "+where, func(t *testing.T) {
+				p := newPair(t)
+				p.set.Listed = []string{p.dir + "/etc/dir/file"}
+				for _, side := range []string{"there", "here"} {
+					p.create("etc/dir/file=SECRET " + side + "\n")
+					if strings.HasPrefix(where, side) {
+						hide(p)
+					}
+					if strings.HasSuffix(where, "missing "+side) {
+						must(t, os.Remove("etc/dir/file"))
+					}
+					if side == "there" {
+						p.handOver()
+					}
+				}
+				plan, err := p.plan()
+				must(t, err)
+				diff := plan.Diff("n2", "n1")
+				if isQuoted := strings.Contains(diff, "SECRET"); isQuoted != (where == "nowhere") || !strings.Contains(diff, "/etc/dir/file") {
+					t.Errorf("the diff is:\n%s", diff)
+				}
+			})
+		}
+	}
+}
+
+// Version 0.6.0 does not say which of its files are public.
+func TestDiffQuotesNoFileOfUnknownAccess(t *testing.T) {
+	p := newPair(t)
+	p.create("etc/file=SECRET\n")
+	p.handOver()
+	p.contents.Public = nil
+	plan, err := p.plan()
+	must(t, err)
+	if diff := plan.Diff("n2", "n1"); strings.Contains(diff, "SECRET") || !strings.Contains(diff, "not shown") {
+		t.Errorf("the diff is:\n%s", diff)
+	}
 }
 
 func TestCopyLetsNobodyElseRead(t *testing.T) {

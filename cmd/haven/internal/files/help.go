@@ -4,7 +4,8 @@ package files
 
 const copyHelp = `Shows how the files of a group differ between its nodes, asks for confirmation,
 and makes the files on the other nodes the same as on NODE. Files that NODE does
-not have are removed.
+not have are removed. The content of a file is shown only if its mode and its
+directories let everybody read it on both nodes, and none of them has an ACL.
 
 If the group has services that run on all nodes, the command then offers to
 reload them, as "haven resource restart --reload" does. --yes accepts that too.
