@@ -94,11 +94,12 @@ func replicaLag(columns []string, row []driver.Value) (time.Duration, error) {
 		if state == "Yes" {
 			continue
 		}
-		reason := ""
-		if text := field(strings.HasPrefix, "Last_"+thread+"_Error"); text != "" {
-			reason = ": " + excerptOf([]byte(text), 200)
+		text := field(strings.HasPrefix, "Last_"+thread+"_Error")
+		if text == "" {
+			return 0, diag.Errorf("replication is not running (%s thread: %s)", thread, state)
 		}
-		return 0, diag.Errorf("replication is not running (%s thread: %s)%s", thread, state, reason)
+		return 0, diag.Errorf("replication is not running (%s thread: %s) after error %s: %s",
+			thread, state, field(strings.HasPrefix, "Last_"+thread+"_Errno"), excerptOf([]byte(text), 200))
 	}
 	seconds, err := strconv.Atoi(field(strings.HasPrefix, "Seconds_Behind_"))
 	if err != nil {

@@ -54,7 +54,7 @@ func TestReplication(t *testing.T) {
 	text := func(s string) []byte { return []byte(s) }
 	maria := []string{
 		"Connection_name", "Slave_IO_Running", "Slave_SQL_Running", "Seconds_Behind_Master", "Last_IO_Errno",
-		"Last_IO_Error", "Last_SQL_Error", "Slave_SQL_Running_State",
+		"Last_IO_Error", "Last_SQL_Error", "Slave_SQL_Running_State", "Last_SQL_Errno",
 	}
 	my := []string{"Replica_IO_Running", "Replica_SQL_Running", "Seconds_Behind_Source", "Last_IO_Error", "Last_SQL_Error", "Last_IO_Error_Timestamp"}
 	for _, c := range []struct {
@@ -62,12 +62,12 @@ func TestReplication(t *testing.T) {
 		want   string
 	}{
 		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria, rows: [][]driver.Value{
-			{text(""), text("Yes"), text("Yes"), int64(2), int64(0), text(""), text(""), text("Slave has read all relay log")},
-			{text("b"), text("Yes"), text("Yes"), text("4"), int64(0), text(""), text(""), text("")},
+			{text(""), text("Yes"), text("Yes"), int64(2), int64(0), text(""), text(""), text("Slave has read all relay log"), int64(0)},
+			{text("b"), text("Yes"), text("Yes"), text("4"), int64(0), text(""), text(""), text(""), int64(0)},
 		}}, "4 s behind"},
 		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria, rows: [][]driver.Value{
-			{text(""), text("Yes"), text("No"), nil, int64(0), text(""), text("Duplicate entry '7' for key 'PRIMARY'"), text("")},
-		}}, `replication is not running (SQL thread: No): "Duplicate entry '7' for key 'PRIMARY'"`},
+			{text(""), text("Yes"), text("No"), nil, int64(0), text(""), text("Duplicate entry '7' for key 'PRIMARY'"), text(""), int64(1062)},
+		}}, `replication is not running (SQL thread: No) after error 1062: "Duplicate entry '7' for key 'PRIMARY'"`},
 		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria}, "the server is not a replica"},
 		{replicaServer{understands: "SHOW REPLICA STATUS", columns: my, rows: [][]driver.Value{
 			{text("Yes"), text("Yes"), int64(11), text(""), text(""), text("")},

@@ -22,6 +22,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/control/internal/wire"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -34,6 +35,8 @@ const LogCommand = "journalctl -u havend -n 20"
 type Client struct {
 	socket string
 	http   *http.Client
+
+	hidesOutput bool
 }
 
 // Dial makes a client for the daemon at a socket. The connection is made by
@@ -47,6 +50,12 @@ func Dial(socket string) *Client {
 		IdleConnTimeout:       30 * time.Second,
 	}
 	return &Client{socket: socket, http: &http.Client{Transport: transport}}
+}
+
+// WithoutOutput returns a client for the same daemon whose single responses have no api.Output, like those for a
+// read-only user. Its streams are not filtered.
+func (c *Client) WithoutOutput() *Client {
+	return &Client{socket: c.socket, http: c.http, hidesOutput: true}
 }
 
 func connect(ctx context.Context, socket string) (net.Conn, error) {
@@ -157,6 +166,9 @@ func callOnce[T any](ctx context.Context, c *Client, method, path string, body a
 		return v, c.connectionError(ctx, fmt.Errorf("read the response from havend at %s: %w", c.socket, err))
 	}
 	_, _ = io.Copy(io.Discard, response.Body) // so that the connection can be used again
+	if c.hidesOutput {
+		return diag.Hide(v), nil
+	}
 	return v, nil
 }
 

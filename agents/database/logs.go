@@ -4,35 +4,16 @@ import (
 	"context"
 	"time"
 
-	"haven/agents"
 	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
 
-// LogReader is a Server with a log outside the journal. Its methods return nothing if they cannot read that log.
+// LogReader is a Server with a log outside the journal.
 type LogReader interface {
-	// ServerLog returns the end of the log, without the statements and the data of clients.
-	ServerLog(ctx context.Context) string
-	// Crash returns the log's report of a crash since the server last began to accept writes.
+	// Crash returns the log's report of a crash since the server last began to accept writes. It returns
+	// nothing if it cannot read the log.
 	Crash(ctx context.Context) diag.Output
-}
-
-var _ agents.LogSource = (*Agent)(nil)
-
-// Logs implements agents.LogSource.
-func (a *Agent) Logs(ctx context.Context, c *agents.Call) agents.Logs {
-	def, err := a.parseDefinition(c.Resource)
-	if err != nil {
-		return agents.Logs{}
-	}
-	logs := agents.Logs{Units: []string{def.unit + ".service"}}
-	d := a.newDatabase(def, c.Resource)
-	defer d.dropServer()
-	if reader, ok := d.server().Server.(LogReader); ok {
-		logs.Text = readWithin(ctx, queryTimeout, reader.ServerLog)
-	}
-	return logs
 }
 
 // readWithin returns what read returns, or nothing if that takes too long, as on a disk that hangs.

@@ -97,3 +97,14 @@ func formatDuration(d time.Duration) string {
 	}
 	return phrase.Tenths(d)
 }
+
+// describeEnd says how a unit's main process has ended, or returns "" if systemd knows of no end yet.
+func (s state) describeEnd() string {
+	switch {
+	case s.Result == "oom-kill":
+		return "the kernel has killed one of its processes for lack of memory"
+	case s.ExecMainCode == 0:
+		return ""
+	}
+	return describeExit(s.ExecMainCode, s.ExecMainStatus)
+}

@@ -12,9 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/cmd/haven/internal/clitest"
 	"haven/config"
 	"haven/control"
+	"haven/problem"
 )
 
 // unpacked returns the file names of a report, in order, and their contents.
@@ -52,17 +54,33 @@ func unpacked(t *testing.T, path string) (names []string, texts map[string]strin
 	}
 }
 
+// entry begins a line of the daemon in the journal.
+const entry = "2026-03-14T03:00:00+0000 n1 havend[42]: "
+
 // TestReport: the archive starts with the summary, has the logs, configuration, history and
 // metrics, and contains no secret.
 func TestReport(t *testing.T) {
 	s := clitest.Office()
 	clitest.Group(&s, "web").Line = "n2 10.0.0.100/24 exec::/usr/bin/worker::CANARY-line"
+	failed := &clitest.Group(&s, "db").Resources[0]
+	failed.State = api.ResourceFailed
+	failed.Output = "CANARY-row"
 	x := clitest.NewFixture(t, s)
 	clitest.FillJournal(x.Journal)
+	x.Journal.Append(api.Notice{Kind: api.NoticeFailed, Group: "db", Text: "a query has failed", Output: "CANARY-row"})
 	x.Daemon.DiagnoseFunc = func(files bool) []control.Diagnosis {
 		all := clitest.Diagnoses()
-		all[0].Files = map[string]string{"havend.log": "fence_ipmilan: CANARY-pass is refused\n", "routes.txt": "default via 10.0.0.1 dev eth0\n"}
-		all[1].Files = map[string]string{"havend.log": "havend is up\n"}
+		all[0].Files = map[string]string{
+			"havend.log": entry + "fence_ipmilan: CANARY-pass is refused\n" +
+				entry + "the server has a problem group=db problem=error 1062 output=Duplicate entry 'x node=CANARY-row'\n" +
+				entry + "operation finished outcome=failed reason=exit code 1: CANARY-row\n" +
+				"                                      CANARY-row in a second line\n" +
+				"2026-03-14T03:00:00+0000 n1 mysqld[7]: Duplicate entry 'CANARY-row'\n",
+			"routes.txt":                    "default via 10.0.0.1 dev eth0\n",
+			"services/db+mysql.journal.log": "Duplicate entry 'CANARY-row'\n",
+		}
+		all[0].Findings = append(all[0].Findings, problem.Problem{Level: problem.Warn, Headline: "a query has failed", Output: "CANARY-row"})
+		all[1].Files = map[string]string{"havend.log": entry + "havend is up\n"}
 		return all
 	}
 	x.Daemon.MetricsText = "haven_cluster_quorum 1\n"
@@ -97,6 +115,10 @@ func TestReport(t *testing.T) {
 		}
 	}
 
+	if log := texts["n1/havend.log"]; !strings.Contains(log, "group=db problem=error 1062 output=REMOVED\n") {
+		t.Errorf("the log lacks Haven's own words:\n%s", log)
+	}
+
 	var result struct {
 		File  string
 		Parts []struct{ Name string }
@@ -111,7 +133,7 @@ func TestReport(t *testing.T) {
 // TestReportAlone: without a daemon the report covers the local machine.
 func TestReportAlone(t *testing.T) {
 	x := &clitest.Fixture{Machine: func(_ context.Context, files bool) (control.Diagnosis, error) {
-		return control.Diagnosis{Files: map[string]string{"havend.log": "havend: /etc/haven/haven.toml has mistakes\n"}}, nil
+		return control.Diagnosis{Files: map[string]string{"havend.log": entry + "/etc/haven/haven.toml has mistakes\n"}}, nil
 	}}
 	path := filepath.Join(t.TempDir(), "report.tar.gz")
 	if text, code := x.Haven(t, "report", path); code != 0 {

@@ -163,7 +163,7 @@ func (x *alert) enqueue(e Event) {
 // Send queues an event and never blocks. If a queue overflows, its oldest
 // events are dropped, counted and logged.
 func (a *Alerter) Send(e Event) {
-	e = e.sanitized(time.Now())
+	e = e.sanitized(a.options.Node, time.Now())
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, x := range a.alerts {
@@ -186,7 +186,7 @@ func (a *Alerter) Remind(open []Event, now time.Time) (next time.Time) {
 			}
 			last := cmp.Or(x.reminded[e.Incident], now)
 			if now.Sub(last) >= x.config.Repeat {
-				x.enqueue(reminderOf(e, now))
+				x.enqueue(reminderOf(e.sanitized(a.options.Node, now), now))
 				last = now
 			}
 			reminded[e.Incident] = last
@@ -200,7 +200,6 @@ func (a *Alerter) Remind(open []Event, now time.Time) (next time.Time) {
 }
 
 func reminderOf(e Event, now time.Time) Event {
-	e = e.sanitized(now)
 	e.Text = fmt.Sprintf("%s (unresolved for %s)", e.Text, config.FormatDuration(now.Sub(e.At).Round(time.Second)))
 	e.Fields["since"] = e.At.Format(time.RFC3339)
 	e.At = now
@@ -230,7 +229,7 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]control.AlertTes
 	}
 
 	e := Event{Kind: config.AlertNode, What: "test", Level: config.AlertInfo, Node: a.options.Node, By: by,
-		Text: fmt.Sprintf("test alert from node %s; no action is needed", a.options.Node)}.sanitized(time.Now())
+		Text: fmt.Sprintf("test alert from node %s; no action is needed", a.options.Node)}.sanitized(a.options.Node, time.Now())
 	var results []*control.AlertTested
 	var all sync.WaitGroup
 	for _, x := range alerts {

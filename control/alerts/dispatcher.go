@@ -93,7 +93,7 @@ func (d *dispatcher) nextBatch() []Event {
 	defer d.mu.Unlock()
 	var events []Event
 	if d.lost > 0 {
-		events = append(events, lostEvent(d.lost, d.node, time.Now()).sanitized(time.Now()))
+		events = append(events, lostEvent(d.lost, d.node, time.Now()).sanitized(d.node, time.Now()))
 		d.lost = 0
 	}
 	n := min(len(d.queue), max(d.maxBatch-len(events), 0))

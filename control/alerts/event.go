@@ -4,11 +4,13 @@ package alerts
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/problem"
 )
@@ -33,7 +35,7 @@ type Event struct {
 	At       time.Time `json:"time"`           // zero: the time of sending
 	// Resolved marks a recovery. It is labelled RESOLVED, and goes to the alerts that got the problem.
 	Resolved bool `json:"resolved"`
-	// These fields explain Text, as in a problem.Problem.
+	// These fields explain Text, as in a problem.Problem. No Output is delivered: see withoutOutput.
 	Cause  string            `json:"cause,omitempty"`
 	Output api.Output        `json:"output,omitempty"`
 	Impact string            `json:"impact,omitempty"`
@@ -67,8 +69,24 @@ func sanitize(text string) string {
 	return strings.ReplaceAll(strings.TrimSpace(text), "\n", " ")
 }
 
-// sanitized returns the event with sanitised texts and with defaults filled in.
-func (e Event) sanitized(now time.Time) Event {
+// withoutOutput returns the event with Haven's own words alone, and says where the rest is. What a program has printed
+// may quote a password or the rows of a database, and an alert ends up in mailboxes and chats.
+func (e Event) withoutOutput(sender string) Event {
+	hasOutput := func(p problem.Problem) bool { return p.Output != "" }
+	if e.Output == "" && !slices.ContainsFunc(e.More, hasOutput) {
+		return e
+	}
+	command := "haven history"
+	if e.Incident != "" {
+		command = "haven status"
+	}
+	e.Fix = strings.TrimPrefix(e.Fix+"\nfor the details, run as root on "+sender+": "+command, "\n")
+	return diag.Hide(e)
+}
+
+// sanitized returns the event as the node sender delivers it: with sanitised texts, and with defaults filled in.
+func (e Event) sanitized(sender string, now time.Time) Event {
+	e = e.withoutOutput(sender)
 	for _, s := range []*string{&e.What, &e.Group, &e.Resource, &e.Node, &e.By, &e.Text} {
 		*s = sanitize(*s)
 	}

@@ -46,7 +46,7 @@ func (e Event) title(s sender) string {
 // details returns the labelled lines that follow the headline.
 func (e Event) details() []string {
 	lines := labelled("groups", e.groupNames())
-	lines = append(lines, explain(problem.Problem{Cause: e.Cause, Output: e.Output, Impact: e.Impact, Fix: e.Fix})...)
+	lines = append(lines, explain(problem.Problem{Cause: e.Cause, Impact: e.Impact, Fix: e.Fix})...)
 	for _, p := range e.More {
 		lines = append(lines, labelled("also", p.Headline)...)
 		lines = append(lines, explain(p)...)
@@ -57,7 +57,6 @@ func (e Event) details() []string {
 func explain(p problem.Problem) []string {
 	return slices.Concat(
 		labelled("cause", p.Cause),
-		labelled("output", sanitize(string(p.Output))), // in one line, however much a program has printed
 		labelled("impact", p.Impact),
 		labelled("fix", p.Fix),
 	)

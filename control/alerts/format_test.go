@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"haven/config"
 	"haven/control/health"
@@ -21,7 +22,6 @@ func TestProblemHasItsPartsOnSeparateLines(t *testing.T) {
 groups: shop, web
 cause: nginx failed on n1
 cause: n2 is in standby
-output: bind: in use
 fix: haven resource cleanup web`
 	for _, c := range []struct{ got, want string }{
 		{e.chatText(office), "[office via n2] ERROR: web is DOWN" + details},
@@ -39,7 +39,7 @@ fix: haven resource cleanup web`
 
 func TestRecoveryIsNeverLabelledAsAProblem(t *testing.T) {
 	for _, level := range []config.AlertLevel{config.AlertWarn, config.AlertError} {
-		e := Event{Level: level, Resolved: true, Text: "web is healthy"}.sanitized(at)
+		e := Event{Level: level, Resolved: true, Text: "web is healthy"}.sanitized("n1", at)
 		const title = "[office via n2] RESOLVED: web is healthy"
 		m := &mailer{sender: office}
 		hook := (&webhook{sender: office}).body(e)
@@ -61,6 +61,31 @@ func TestRecoveryIsNeverLabelledAsAProblem(t *testing.T) {
 		}
 		if got := m.subject([]Event{e, move}); !strings.Contains(got, "] WARN: ") {
 			t.Errorf("with a new warning the subject is %q", got)
+		}
+	}
+}
+
+func TestAlertsQuoteNoProgram(t *testing.T) {
+	const row = "Duplicate entry 'CANARY'"
+	s := sender{Cluster: "office", Node: "n2", Alert: "ops"}
+	for _, c := range []struct {
+		event Event
+		hint  string
+	}{
+		{Event{Incident: "1", Cause: "error 1062", Output: row}, "on n2: haven status"},
+		{Event{Incident: "1", More: []problem.Problem{{Cause: "error 1062", Output: row}}}, "on n2: haven status"},
+		{Event{Text: "error 1062", Output: row}, "on n2: haven history"},
+	} {
+		e := c.event.sanitized(s.Node, time.Now())
+		for via, text := range map[string]string{
+			"mail":        e.mailText(),
+			"webhook":     string((&webhook{sender: s}).body(e)),
+			"input":       e.jsonLine(s),
+			"environment": strings.Join(e.environment(s), "\n"),
+		} {
+			if strings.Contains(text, "CANARY") || !strings.Contains(text, "1062") || !strings.Contains(text, c.hint) {
+				t.Errorf("%s: %s", via, text)
+			}
 		}
 	}
 }

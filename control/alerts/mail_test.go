@@ -439,7 +439,7 @@ func FuzzEvent(f *testing.F) {
 	f.Add(strings.Repeat("ü", 5000), "", "\xff\xfe")
 	f.Fuzz(func(t *testing.T, text, group, field string) {
 		e := Event{Kind: config.AlertGroup, Level: config.AlertWarn, Text: text, Cause: text, Fix: text, Group: group,
-			Fields: map[string]string{field: text}}.sanitized(at)
+			Fields: map[string]string{field: text}}.sanitized("n1", at)
 		seen := map[string]bool{}
 		for _, v := range e.environment(office) {
 			name, value, ok := strings.Cut(v, "=")

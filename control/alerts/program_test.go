@@ -60,7 +60,7 @@ func TestAProgramGetsTheEvent(t *testing.T) {
 	path := script(t, fmt.Sprintf(`{ echo "$1"; env | grep ^HAVEN_ | grep -v ^HAVEN_OPERATION= | sort; } >%s.env; cat >%s.json`, out, out))
 	e := Event{Kind: config.AlertServer, What: "down", Level: config.AlertError,
 		Group: "web", Resource: "www", Node: "n2", Text: "10.0.0.21:80 is down:\nrefused\x00",
-		At: time.Date(2026, 3, 14, 3, 0, 0, 0, time.UTC), Fields: map[string]string{"server": "10.0.0.21:80", "a-b": "c"}}.sanitized(time.Now())
+		At: time.Date(2026, 3, 14, 3, 0, 0, 0, time.UTC), Fields: map[string]string{"server": "10.0.0.21:80", "a-b": "c"}}.sanitized("n1", time.Now())
 	run := execSender(resources.Programs{Purpose: "alert"}, office, []string{path, "first argument"})
 	if err := run(t.Context(), []Event{e}, nil); err != nil {
 		t.Fatal(err)

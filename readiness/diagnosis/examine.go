@@ -128,7 +128,6 @@ func diagnoseMachine(ctx context.Context, order diagnosisOrder) (control.Diagnos
 	r, err := source.Read()
 	if r != nil {
 		m.Problems = r.Warnings
-		m.UseAgents(r.Registry)
 	}
 	if err != nil {
 		m.AddProblem(err)

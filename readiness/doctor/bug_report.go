@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// reportFiles are collected for a bug report. None lists processes: a command line may hold a password.
+// reportFiles are collected for a bug report. None lists processes: a command line may hold a password. None is
+// the log of a service, which may quote the rows of a database.
 var reportFiles = []struct {
 	name    string
 	command string // a program with its arguments, or the path of a file
@@ -44,7 +45,6 @@ func collectFiles(ctx context.Context, m *Machine) map[string]string {
 	if text := routes(ctx, m); text != "" {
 		all["routes.txt"] = text
 	}
-	collectServiceLogs(ctx, m, all)
 	return all
 }
 

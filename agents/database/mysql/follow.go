@@ -417,8 +417,8 @@ func (c *session) awaitStream(ctx context.Context, startPosition uint64, from so
 		return done, errors.Join(err, st.permanentError("io"), st.permanentError("sql"))
 	})
 	if err == nil && !last.isStreaming() {
-		return diag.Errorf("replication from %s has not started: %s%s",
-			from.Node, last.slave["last_io_error"], last.slave["last_sql_error"])
+		return diag.Errorf("replication from %s has not started (I/O error %s, SQL error %s): %s%s",
+			from.Node, last.slave["last_io_errno"], last.slave["last_sql_errno"], last.slave["last_io_error"], last.slave["last_sql_error"])
 	}
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"haven/agents"
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
 	"haven/internal/diag"
@@ -17,7 +16,7 @@ var _ database.LogReader = (*server)(nil)
 
 // logWindow is how much of the end of the log is searched, in bytes. After a crash, each client that is turned away adds
 // a line.
-const logWindow = 16 * agents.MaxLogSize
+const logWindow = 1 << 20
 
 // logFile returns the file to which the server logs, or "" if the server logs to the journal.
 func (s *server) logFile(l *layout) string {
@@ -71,8 +70,8 @@ var logEntry = database.LazyRegexp(`\b([A-Z]+):  (.*)`)
 // statementMessages begin the entries of the severity LOG that quote a statement.
 var statementMessages = []string{"statement:", "duration:", "execute ", "AUDIT:"}
 
-// serverEvents returns the lines of a log that are about the server itself. The other lines quote statements and rows, which
-// belong neither in the status nor in a bug report.
+// serverEvents returns the lines of a log that are about the server itself. The other lines quote statements and rows, with
+// which a client could feign a crash.
 func serverEvents(log string) (lines []string) {
 	for line := range strings.Lines(log) {
 		line = strings.TrimSuffix(line, "\n")
@@ -104,11 +103,6 @@ func firstCrash(events []string) (crash string) {
 		}
 	}
 	return crash
-}
-
-// ServerLog implements database.LogReader.
-func (s *server) ServerLog(context.Context) string {
-	return strings.Join(serverEvents(s.readLog()), "\n")
 }
 
 // Crash implements database.LogReader.

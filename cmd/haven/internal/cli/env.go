@@ -32,6 +32,9 @@ type Env struct {
 	Socket   string
 	JSON     bool
 
+	// HidesOutput makes Dial's client leave out what programs have printed.
+	HidesOutput bool
+
 	Host Host
 
 	HelpError error // set if help was requested for an unknown command
@@ -68,6 +71,9 @@ const HandOver = "hand-over"
 func (env *Env) Dial() *control.Client {
 	if env.client == nil {
 		env.client = control.Dial(env.Socket)
+	}
+	if env.HidesOutput {
+		return env.client.WithoutOutput()
 	}
 	return env.client
 }

@@ -49,16 +49,17 @@ anywhere, and never overwrites a file.
 
 The archive contains the status, the findings of "haven doctor", the history,
 the configuration and the metrics. From every reachable node it contains one day
-of Haven's journal, the newest log lines of up to 30 units, commands and
-databases, and the state of the network, the disks and DRBD. Read summary.txt
-first.
+of Haven's journal, and the state of the network, the disks and DRBD. Read
+summary.txt first.
+
+What services, agents and checks have printed or logged is left out, because it
+may quote the rows of a database. The journal keeps Haven's messages, but not
+the errors that they quote. If a bug report needs those, add them yourself.
 
 Key files are not read. Passwords, the arguments of fence agents, health checks
 and programs, and anything else that looks like a secret are replaced by
-REMOVED, also where a program has printed them. Names, addresses and paths are
-kept, and PostgreSQL's statements are left out. The logs of services may contain
-personal data, or a secret that Haven does not know, so read the report before
-you share it.`
+REMOVED. Names, addresses and paths are kept, so read the report before you
+share it.`
 
 const profileHelp = `Writes a Go profile of this node's daemon to FILE, or to havend.KIND in the
 current directory. KIND is one of these:

@@ -24,6 +24,7 @@ import (
 	"haven/cmd/haven/internal/configure"
 	"haven/config"
 	"haven/config/redact"
+	"haven/internal/diag"
 	"haven/internal/version"
 )
 
@@ -100,12 +101,14 @@ func ReportCommand(env *cli.Env, run RunFunc) *cobra.Command {
 	}
 }
 
-// collectFiles collects the files, without their secrets.
+// collectFiles collects the files, without their secrets. As on the status page, all that other programs have printed is
+// left out, because no pattern could find the rows of a database in it.
 func collectFiles(ctx context.Context, env *cli.Env, run RunFunc) ([]reportFile, error) {
 	all, localOnly, err := diagnose(ctx, env, true)
 	if err != nil {
 		return nil, err
 	}
+	all = diag.Hide(all)
 	redactText := redactor(ctx, env)
 	var parts []reportFile
 	add := func(name, what, text string) {
@@ -129,8 +132,9 @@ func collectFiles(ctx context.Context, env *cli.Env, run RunFunc) ([]reportFile,
 	}
 
 	for _, e := range all {
-		for _, name := range slices.Sorted(maps.Keys(e.Files)) {
-			add(cmp.Or(e.Node, "machine")+"/"+name, "", e.Files[name])
+		files := withoutLoggedOutput(e.Files)
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			add(cmp.Or(e.Node, "machine")+"/"+name, "", files[name])
 		}
 	}
 	return parts, nil
@@ -141,7 +145,7 @@ func outputOf(ctx context.Context, env *cli.Env, run RunFunc, args ...string) st
 	return capture(env, func(env *cli.Env) { run(ctx, env, append([]string{"--socket", env.Socket}, args...)) })
 }
 
-// capture returns what do prints, as plain text.
+// capture returns what do prints, as plain text and without the output of other programs.
 func capture(env *cli.Env, do func(*cli.Env)) string {
 	var b bytes.Buffer
 	inner := *env
@@ -150,6 +154,7 @@ func capture(env *cli.Env, do func(*cli.Env)) string {
 	inner.Terminal = false
 	inner.Color = false
 	inner.JSON = false
+	inner.HidesOutput = true
 	do(&inner)
 	return b.String()
 }
