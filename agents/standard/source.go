@@ -74,7 +74,7 @@ func (s Source) Read() (*Reading, error) {
 	}
 	cluster := r.Loaded.Cluster.Indexed()
 	places := consistency.NewPlaces(cluster, r.Loaded.At)
-	for _, p := range append(found, r.Registry.CheckLocalDatabases(&r.Loaded.Cluster, s.Active)...) {
+	for _, p := range append(found, r.Registry.CheckLocalData(&r.Loaded.Cluster, s.Active)...) {
 		if p.Code == agents.MissingPrerequisite && r.Node != "" {
 			if g, _ := cluster.Group(p.Group); !slices.Contains(g.Nodes, r.Node) {
 				continue // the group never runs on this node

@@ -88,7 +88,7 @@ const (
 	ReasonUnplugged         ReasonCode = "unplugged" // the node has lost both the link of the virtual IPs and contact with the peer
 
 	ReasonStorageHung ReasonCode = "storage-hung" // a disk of the group does not respond on the node
-	ReasonLocalData   ReasonCode = "local-data"   // a database of the group has its data on the local disk of another node
+	ReasonLocalData   ReasonCode = "local-data"   // a database or mail server has its data on the local disk of another node
 )
 
 // Excludes reports whether the reason keeps the group off r.Node until something changes on that node. Waiting for an

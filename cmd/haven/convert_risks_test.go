@@ -105,3 +105,33 @@ func TestAnOutputWithPasswordsIsPrivate(t *testing.T) {
 		t.Errorf("the mode is %v, and the converter says:\n%s", info.Mode(), said)
 	}
 }
+
+func TestConvertedMailServerKeepsItsQueue(t *testing.T) {
+	type files = map[string]string
+	mailGroup := `<group id="mail">` + ocf("IPaddr2", "ip=10.0.0.100") + `<primitive id="mta" class="lsb" type="exim4"/></group>`
+	for name, c := range map[string]struct {
+		files   files
+		command string
+		unit    string // that runs on all nodes
+	}{
+		"Heartbeat":          {files{"ha.cf": pairHaCF, "haresources": "n1 10.0.0.100/24 postfix httpd\n"}, "heartbeat .", "postfix"},
+		"Pacemaker":          {files{"cib.xml": unfencedCIB(mailGroup)}, "pacemaker cib.xml", "exim4"},
+		"a queue on storage": {files{"ha.cf": pairHaCF, "haresources": strings.TrimSpace(sharedDisk) + " postfix\n"}, "heartbeat .", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path, said := convertInto(t, c.files, strings.Fields(c.command)...)
+			loaded, _, err := (&configure.Source{File: path}).Load()
+			if err != nil {
+				t.Fatal(err)
+			}
+			var units []string
+			for _, service := range loaded.Cluster.Groups[0].Everywhere {
+				check, _ := loaded.Cluster.ServiceCheck(service)
+				units = append(units, check.Everywhere)
+			}
+			if strings.Join(units, " ") != c.unit || strings.Contains(said, "runs on all nodes from now on") != (c.unit != "") {
+				t.Errorf("the converter says:\n%s\n%s", said, loaded.Source.Text)
+			}
+		})
+	}
+}

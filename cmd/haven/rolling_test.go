@@ -81,7 +81,7 @@ func (d *site) ChangeInstances(_ context.Context, r control.InstanceRequest) (co
 
 func (d *site) CopyFiles(_ context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
 	if r.Plans == nil {
-		return []control.FilesCopy{{Node: "n2", Plan: "1234", Diff: "-old\n+new\n"}}, nil
+		return []control.FilesCopy{{Node: "n2", Plan: "1234", Diff: "-old\n+new\n", OnlyPublic: true}}, nil
 	}
 	return []control.FilesCopy{{Node: "n2", Backup: "/var/lib/haven/previous-files/1.tar", Outdated: []string{"nginx", "app"}}}, nil
 }

@@ -119,7 +119,7 @@ func (cf *haCF) configureGroups(groups []config.Group, c *config.Cluster, o Opti
 		g := &groups[i]
 		g.AutoFailback = cf.failback
 		g.SplitBrain = o.SplitBrainAccepted
-		g.SharedData = cf.sharedData && g.LocalDatabase() != nil
+		g.SharedData = cf.sharedData && len(g.LocalData()) > 0
 		if len(c.Fencing) > 0 {
 			g.Requires = config.RequiresFencing
 			g.RequiresExplicit = true

@@ -14,7 +14,7 @@ func TestDualMaster(t *testing.T) {
 		{"shared_data on", "n1 10.0.0.100 httpd", false, false},
 	} {
 		g := load(t, base+c.directive+"\n", c.line+"\n").Cluster.Groups[0]
-		if isLocal := g.LocalDatabase() != nil; isLocal != c.isLocal || g.SharedData != c.hasKey {
+		if isLocal := len(g.LocalData()) > 0; isLocal != c.isLocal || g.SharedData != c.hasKey {
 			t.Errorf("%+v: got the group %+v", c, g)
 		}
 	}

@@ -49,7 +49,7 @@ func faultMayCause(cause, effect problem.Code) bool {
 	case checkFailing:
 		return is(noFailover, checkFailing, resourceFailed)
 	case noPing, nodeUnarmed, cannotRun, nodeLagging, pathDown, pathUnknown, noReplica, commitsWaiting, serverUnhealthy,
-		localDatabase:
+		localDatabase, localQueue:
 		return is(noFailover)
 	case storageHung:
 		return is(lessRedundancy...) || is(absence...) || is(storageHung, groupDown, resourceFailed)

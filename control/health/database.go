@@ -60,7 +60,7 @@ func (f serverFault) String() string { return f.text + detail(oneLine(f.cause)) 
 // assessDatabase reports what keeps a running database from having a primary with all replicas in sync.
 // A primary without a replica is reported together with the first cause, so that one fault makes one problem.
 func (a *assessment) assessDatabase(g api.GroupStatus) {
-	a.assessLocalDatabase(g)
+	a.assessLocalData(g)
 	d := g.Database
 	if d == nil || g.State != api.GroupRunning || !a.status.Quorum {
 		return

@@ -166,7 +166,7 @@ func (d *draft) move(m *member, to *line) error {
 	if d.holdsData(m) { // no storage accepts split brain just because other storage does
 		to.SplitBrain = from.SplitBrain && (to.SplitBrain || !slices.ContainsFunc(to.members, d.holdsData))
 	}
-	if m.DatabaseServer() != "" && from.SharedData {
+	if m.KeepsData() && from.SharedData {
 		to.SharedData = true
 	}
 	d.Regrouped = appendNew(d.Regrouped, from.Name)

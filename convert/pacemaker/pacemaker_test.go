@@ -43,6 +43,7 @@ func convert(t *testing.T, cib, corosync File, registry *agents.Registry) *chang
 	if err != nil {
 		t.Fatal(err)
 	}
+	made.ProtectMailQueues(&made.Cluster)
 	made.ProtectStorage(&made.Cluster, false)
 	text := haventoml.Format(&made.Cluster)
 	if _, err := (standard.Source{File: "haven.toml", Text: text}).Read(); err != nil {

@@ -1,7 +1,7 @@
 package pacemaker
 
-// sharedDataAttribute is the meta attribute of a database server that sets its group's key of the same name. Pacemaker
-// ignores the attribute.
+// sharedDataAttribute is the meta attribute of a database or mail server that sets its group's key of the same name.
+// Pacemaker ignores the attribute.
 const sharedDataAttribute = "shared_data"
 
 // convertSharedData sets shared_data in the groups for which the administrator has asked for it.

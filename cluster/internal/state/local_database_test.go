@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -28,6 +29,17 @@ func TestWhereALocalDatabaseHasItsData(t *testing.T) {
 		}
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestMailQueueTiesItsGroupOnceAllMembersKnowThat(t *testing.T) {
+	postfix := []config.Resource{{Name: "postfix", Agent: "postfix"}}
+	g := Group{Owner: "n1", Granted: postfix, Spec: config.Group{Nodes: []string{"n1", "n2"}, Resources: postfix}}
+	for version, want := range map[api.ClusterVersion]string{6: "", 7: "postfix has no storage, so its queue is only on n1"} {
+		s := State{ClusterVersion: version}
+		if got := s.WhyDataIsElsewhere(&g, "n2"); got != want {
+			t.Errorf("version %s: got %q, want %q", version, got, want)
 		}
 	}
 }

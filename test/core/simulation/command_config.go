@@ -196,7 +196,7 @@ func (c *command) group() error {
 		}
 	}
 	w.addResources(&g, line[1:], sample, copies)
-	g.SharedData = g.LocalDatabase() != nil && !localData // otherwise a name such as mysqld would keep a group from moving
+	g.SharedData = len(g.LocalData()) > 0 && !localData // otherwise a name such as mysqld would keep a group from moving
 	if primary, ok := g.Database(); ok {
 		w.configureDatabase(name, primary, db)
 	}

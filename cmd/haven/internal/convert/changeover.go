@@ -56,6 +56,7 @@ func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted 
 	}
 	converted.Complete(cmd.Context(), site)
 	output := &outputReader{before: before, onNode: site.Node != ""}
+	protectMailQueues(converted, output)
 	protectStorage(converted, output, splitBrainAccepted)
 	verifyConversion(converted, output)
 	return showResult(env, converted, Conversion{File: files, Text: converted.Text(), Plan: converted.Plan})
@@ -117,6 +118,16 @@ func (o *outputReader) read(converted *changeover.Conversion) (*standard.Reading
 		o.reading, o.err = s.Read()
 	}
 	return o.reading, o.err
+}
+
+// protectMailQueues lets this machine's agents tell which mail servers of the output have no storage, and protects their queues.
+func protectMailQueues(converted *changeover.Conversion, output *outputReader) {
+	if len(converted.Errors) > 0 {
+		return
+	}
+	if r, _ := output.read(converted); r != nil { // verifyConversion reports the errors that remain
+		converted.ProtectMailQueues(&r.Loaded.Cluster)
+	}
 }
 
 // protectStorage lets this machine's agents tell which resources of the output are storage, and protects those.
