@@ -3,6 +3,8 @@ package systemd
 import (
 	"sync"
 	"time"
+
+	"haven/internal/clock/sysclock"
 )
 
 // history is what this daemon remembers of units, because systemd does not. The zero value is ready for use. It is safe
@@ -11,6 +13,13 @@ type history struct {
 	mu        sync.Mutex
 	shortRuns map[string]shortRuns // by unit
 	upgrades  map[string]time.Time // by unit: since when it has been found stopped beside a package manager
+	queued    map[string]queuedJob // by unit
+}
+
+// queuedJob is a job that waits for other units.
+type queuedJob struct {
+	id   uint32
+	seen time.Duration // when it was first found, on CLOCK_MONOTONIC
 }
 
 // shortRuns is a series of runs of one service, each of which has ended within shortRun.
@@ -44,6 +53,24 @@ func (h *history) countShortRuns(s state) int {
 	}
 	h.shortRuns[s.ID] = series
 	return series.count
+}
+
+// lastChange returns when a unit has last changed, on CLOCK_MONOTONIC. A job that waits in the queue is a change too, for
+// which systemd has no timestamp. Otherwise a unit that was stopped long ago would count as stalled while it waits for
+// another one, as Debian's postfix.service does for postfix@-.service.
+func (h *history) lastChange(s state) time.Duration {
+	if !s.isIdle() || s.Job == 0 {
+		return s.Changed
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.queued == nil {
+		h.queued = map[string]queuedJob{}
+	}
+	if h.queued[s.ID].id != s.Job {
+		h.queued[s.ID] = queuedJob{id: s.Job, seen: sysclock.Monotonic()}
+	}
+	return max(s.Changed, h.queued[s.ID].seen)
 }
 
 // beginUpgrade notes that a package manager has stopped a unit, and returns for how long that has been known.

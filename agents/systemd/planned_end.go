@@ -91,6 +91,7 @@ func (s state) hasEndedAsPlanned() bool {
 func (t *session) queryUnlessEnded(ctx context.Context, unit string) (state, error) {
 	s, err := t.query(ctx, unit)
 	if err != nil || s.isUp() || s.Active == "inactive" {
+		s.Changed = t.units.history.lastChange(s)
 		return s, err
 	}
 	return t.inspect(ctx, unit)
