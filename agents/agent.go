@@ -11,7 +11,7 @@
 //   - to get a node ready for a start or a shutdown: [Preparer], [Standby] and [ShutdownPreparer]
 //   - for a resource with a lifetime in the kernel: [Expiring], [Removable] and [ClaimWatcher]
 //   - for storage: [Replicated], [CopyKeeper] and [Confined]
-//   - to inform an operator: [Diagnoser], [ProgramLister], [LogSource], [DirectorReader] and [ConformanceChecker]
+//   - to inform an operator: [Diagnoser], [ProgramLister], [DirectorReader] and [ConformanceChecker]
 package agents
 
 import (
