@@ -142,3 +142,12 @@ func TestLateSampleIsNoted(t *testing.T) {
 		{"a move, which compares no ranks, keeps what was noted", "n1", given(timedOut, noted, samples("n1"), moved)},
 	})
 }
+
+func TestInheritedLogWithholdsAGrant(t *testing.T) {
+	inherited := func(f *fixture) { f.state.ClusterVersion = api.PreviousVersion - 1 }
+	awaitsUpgrade := func(f *fixture) bool { return f.obstacleToGrant(f.web, toN3).kind == upgradeAwaited }
+	verify(t, given(released), awaitsUpgrade, []example[bool]{
+		{"the other nodes may run the old version", true, given(inherited)},
+		{"a log of the previous release is no obstacle", false, given(func(f *fixture) { f.state.ClusterVersion = api.PreviousVersion })},
+	})
+}
