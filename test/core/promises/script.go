@@ -224,6 +224,7 @@ func (p *player) loseReplica(node string, g config.Group, how string) {
 		p.do("run 20s")
 		p.do(fmt.Sprintf("drbd %s %s resync", node, volume))
 	}
+	p.repair() // the loss may have stopped the group, and a replica cannot be filled without a primary
 	p.await(patience, func() bool { return p.saysOK(node) })
 }
 
