@@ -30,8 +30,8 @@ var ownEntry = regexp.MustCompile(`^\S+ \S+ (?:havend|systemd)\[\d+\]: `)
 var attribute = regexp.MustCompile(` ([a-z_]+)=`)
 
 // ownKeys are the attributes whose values never quote another program.
-var ownKeys = strings.Fields(`action address agent alert boot by check cluster code component device digest file from group kind
-	local node outcome problem remote resource signal status target to took unit version via watchdog`)
+var ownKeys = strings.Fields(`action address agent alert boot by check cluster code component database device digest file from group
+	kind local node outcome problem remote resource signal status target to took unit version via watchdog`)
 
 // ownMessages returns the entries of the daemon's journal. It cuts each before the first attribute that may quote
 // another program: values are not delimited, so all that follows could be a part of that one.
