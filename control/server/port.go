@@ -36,6 +36,7 @@ type Port struct {
 	problem string
 	retry   *time.Timer
 	server  *http.Server
+	bound   net.Addr
 	closed  bool
 }
 
@@ -71,6 +72,7 @@ func (l *Port) closeServer() {
 	}
 	l.server = nil
 	l.retry = nil
+	l.bound = nil
 	l.problem = ""
 }
 
@@ -100,9 +102,9 @@ func (l *Port) listen() {
 	}
 	l.problem = ""
 	l.retry = nil
+	l.bound = listener.Addr()
 
 	server := &http.Server{
-		Addr:              listener.Addr().String(),
 		Handler:           l.handler,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       5 * time.Second,
@@ -122,6 +124,13 @@ func (l *Port) Problem() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.problem
+}
+
+// Addr returns the listening address, or nil.
+func (l *Port) Addr() net.Addr {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bound
 }
 
 // Close closes the port and its connections permanently.

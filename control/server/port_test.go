@@ -22,23 +22,23 @@ func TestPort(t *testing.T) {
 	l := NewPort("metrics", "GET /metrics", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "here") }),
 		slog.New(slog.NewTextHandler(&logged, nil)))
 	defer l.Close()
-	if boundAddress(l) != "" || l.Problem() != "" {
-		t.Errorf("open at %v, %q", boundAddress(l), l.Problem())
+	if l.Addr() != nil || l.Problem() != "" {
+		t.Errorf("open at %v, %q", l.Addr(), l.Problem())
 	}
 	l.Configure(taken.Addr().String())
-	if boundAddress(l) != "" || !strings.Contains(l.Problem(), "address already in use") || !strings.Contains(logged.String(), taken.Addr().String()) {
-		t.Errorf("open at %v, %q; logged %s", boundAddress(l), l.Problem(), logged.String())
+	if l.Addr() != nil || !strings.Contains(l.Problem(), "address already in use") || !strings.Contains(logged.String(), taken.Addr().String()) {
+		t.Errorf("open at %v, %q; logged %s", l.Addr(), l.Problem(), logged.String())
 	}
 	taken.Close()
 	l.mu.Lock()
 	l.listen() // what the timer does
 	l.mu.Unlock()
-	if boundAddress(l) == "" || l.Problem() != "" {
-		t.Fatalf("open at %v, %q", boundAddress(l), l.Problem())
+	if l.Addr() == nil || l.Problem() != "" {
+		t.Fatalf("open at %v, %q", l.Addr(), l.Problem())
 	}
 	get := func(path string) (int, string, error) {
 		client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-		r, err := client.Get(fmt.Sprintf("http://%s%s", boundAddress(l), path))
+		r, err := client.Get(fmt.Sprintf("http://%s%s", l.Addr(), path))
 		if err != nil {
 			return 0, "", err
 		}
@@ -55,7 +55,7 @@ func TestPort(t *testing.T) {
 		}
 	}
 	for path, want := range map[string]int{"/metrics": 405, "/v1/orders": 404} {
-		r, err := http.Post(fmt.Sprintf("http://%s%s", boundAddress(l), path), "application/json", nil)
+		r, err := http.Post(fmt.Sprintf("http://%s%s", l.Addr(), path), "application/json", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,9 +64,9 @@ func TestPort(t *testing.T) {
 			t.Errorf("POST %s: %d, want %d", path, r.StatusCode, want)
 		}
 	}
-	first := boundAddress(l)
+	first := l.Addr().String()
 	l.Configure("127.0.0.1:0")
-	if boundAddress(l) == first {
+	if l.Addr().String() == first {
 		t.Error("still at the previous address")
 	}
 	if c, err := net.DialTimeout("tcp", first, time.Second); err == nil {
@@ -74,8 +74,8 @@ func TestPort(t *testing.T) {
 		t.Error("the previous address is still open")
 	}
 	l.Configure("")
-	if boundAddress(l) != "" {
-		t.Errorf("still open at %v", boundAddress(l))
+	if l.Addr() != nil {
+		t.Errorf("still open at %v", l.Addr())
 	}
 }
 
@@ -116,7 +116,7 @@ func TestPortLimitsConnections(t *testing.T) {
 	defer l.Close()
 	l.Configure("127.0.0.1:0")
 	for range clients {
-		conn, err := net.Dial("tcp", boundAddress(l))
+		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,14 +131,4 @@ func TestPortLimitsConnections(t *testing.T) {
 			t.Fatalf("%d connections are served at a time", n)
 		}
 	}
-}
-
-// boundAddress returns where a port listens, or "".
-func boundAddress(l *Port) string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.server == nil {
-		return ""
-	}
-	return l.server.Addr
 }
