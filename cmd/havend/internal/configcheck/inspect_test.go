@@ -17,7 +17,7 @@ func TestWitnessIsAskedOnlyAboutItsAddresses(t *testing.T) {
 		Groups:    []config.Group{{Name: "db", Resources: []config.Resource{{Args: []string{"secret"}}}}},
 	}
 	if arg, asked := ask.requestFor(api.NodeStatus{Name: "w1", Witness: true}); !asked || peers.JSON(arg) != `{"addresses":{"w1":["10.0.0.3"]}}` {
-		t.Errorf("asked %t: %s", asked, arg)
+		t.Errorf("asked %t: %+v", asked, arg)
 	}
 	if _, asked := ask.requestFor(api.NodeStatus{Name: "w2", Witness: true}); asked {
 		t.Error("a witness without a new address is asked")
