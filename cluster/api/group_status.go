@@ -147,8 +147,8 @@ type GroupStatus struct {
 	// Uninspected lists the nodes that have not yet reported whether they can run the current
 	// definition.
 	Uninspected []string `json:"uninspected,omitempty"`
-	// Ineligible lists the nodes that could not get the group even if the checks that are not strict passed there. It is
-	// set only for a group with a service that runs on all nodes.
+	// Ineligible lists the nodes that could not get the group even if the checks that are not strict passed there. It may
+	// be missing unless the group has a service that runs on all nodes.
 	Ineligible []string `json:"ineligible,omitempty"`
 	// Why explains the placement with a reason for each node, the most preferred node first.
 	Why []Reason `json:"why"`

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"haven/internal/diag"
@@ -102,6 +103,19 @@ func (r Reason) Excludes() bool {
 		return true
 	}
 	return false
+}
+
+// Ineligible returns api.GroupStatus.Ineligible for the reasons of a Decision. Only a node's first reason counts, because
+// the status appends others.
+func Ineligible(reasons []Reason) (nodes []string) {
+	d := Decision{Reasons: reasons}
+	for _, r := range reasons {
+		first := d.On(r.Node)
+		if first.Excludes() && first.Code != ReasonNeeds && !slices.Contains(nodes, r.Node) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
 }
 
 // Reasons for a node.

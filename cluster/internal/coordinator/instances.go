@@ -26,16 +26,11 @@ func (c *Coordinator) proposeInstanceFailures(g *state.Group, node string, p *pe
 }
 
 // ineligibleNodes returns api.GroupStatus.Ineligible. An owner restarts a hung instance in place if no other node is left.
-func ineligibleNodes(g *state.Group, p placement.Decision) (nodes []string) {
+func ineligibleNodes(g *state.Group, p placement.Decision) []string {
 	if len(g.Spec.Everywhere) == 0 {
 		return nil
 	}
-	for _, node := range g.Spec.Nodes {
-		if reason := p.On(node); reason.Excludes() && reason.Code != placement.ReasonNeeds {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
+	return placement.Ineligible(p.Reasons)
 }
 
 // addInstanceFailures adds the recorded failures of a group's instances to the fitness of a node that could get the group.

@@ -116,14 +116,9 @@ func (o outlook) isRunning() bool {
 	return o.shown.State == api.GroupRunning && o.shown.Grant >= o.group.Index
 }
 
-// absentStates are the states of a node that gets no groups.
-var absentStates = []api.NodeState{api.NodeStandby, api.NodeMaintenance, api.NodeLeaving, api.NodeLeft, api.NodeOffline, api.NodeFenced}
-
-// isEligible reports whether a node could get the group if the checks that are not strict passed there. A coordinator of
-// version 0.6.0 does not list the ineligible nodes, so the common causes are looked up too.
+// isEligible reports whether a node could get the group if the checks that are not strict passed there.
 func (o outlook) isEligible(node string) bool {
-	shown, _ := o.view.FindNode(node)
-	if slices.Contains(o.shown.Ineligible, node) || slices.Contains(absentStates, shown.State) || o.group.Banned(node) {
+	if slices.Contains(o.shown.Ineligible, node) {
 		return false
 	}
 	return !o.failsOn(node, func(need config.Need) bool { return need.Strict })

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/prediction"
 	"haven/cluster/internal/step"
+	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -238,6 +239,9 @@ func (rep *Reporter) HandleView(m *protocol.Message) {
 		return
 	}
 
+	if m.Supports == api.PreviousVersion {
+		v = withIneligible(v)
+	}
 	next := v.Status
 	if v.Base > 0 {
 		groups, ok := v.MergeGroups(rep.view)
@@ -251,6 +255,17 @@ func (rep *Reporter) HandleView(m *protocol.Message) {
 	rep.stale = false
 	rep.consensus.ConfirmView(v.Version)
 	rep.step.Changed = true
+}
+
+// withIneligible completes the view of a coordinator of version 0.6.0, which does not list the ineligible nodes. It does so
+// for all groups, because this node's log may not show yet which of them have a service on all nodes.
+func withIneligible(v *protocol.View) *protocol.View {
+	completed := *v
+	completed.Groups = slices.Clone(v.Groups)
+	for i, g := range v.Groups {
+		completed.Groups[i].Ineligible = placement.Ineligible(g.Why)
+	}
+	return &completed
 }
 
 // CurrentView returns the coordinator's newest view, or nil if this node has no quorum or no usable view. Callers must not
