@@ -14,7 +14,7 @@ import (
 // ScriptTiming is the default timing of scripts. It also applies to scripts that are missing
 // on this node, because all nodes must complete a configuration to the same values.
 var ScriptTiming = Timing{
-	Start:    60 * time.Second,
+	Start:    config.DefaultScriptStartTimeout,
 	Stop:     60 * time.Second,
 	Monitor:  20 * time.Second,
 	Interval: 20 * time.Second,

@@ -123,6 +123,8 @@ func (r *Resource) PlainAddress() bool { return r.Address && r.Check == nil }
 const (
 	DefaultFailureLimit   = 3
 	DefaultFailureTimeout = 10 * time.Minute
+	// DefaultScriptStartTimeout applies to scripts and systemd units.
+	DefaultScriptStartTimeout = time.Minute
 )
 
 // baseAgent returns the name of the agent without its scheme and provider.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/cluster/unitstate"
-	"haven/config/services"
+	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -28,7 +28,7 @@ type KeptUnit struct {
 
 // Kept returns the KeptUnit with a name. journal runs journalctl to get the unit's last log lines.
 func (u *Units) Kept(name string, journal process.Runner, log *slog.Logger) *KeptUnit {
-	return &KeptUnit{units: u, name: name, journal: journal, log: log.With("unit", services.UnitWithSuffix(name))}
+	return &KeptUnit{units: u, name: name, journal: journal, log: log.With("unit", config.UnitWithSuffix(name))}
 }
 
 // keptAgent returns the agent for a KeptUnit.

@@ -62,7 +62,7 @@ func (v *validator) validateOnePrimary(g *config.Group, where problem.Place) {
 
 // validateDatabaseUnit rejects anything else that starts or stops the server's unit.
 func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, where problem.Place) {
-	unit := services.UnitWithSuffix(r.DatabaseUnit())
+	unit := config.UnitWithSuffix(r.DatabaseUnit())
 	overlaps := func(nodes []string) bool {
 		return slices.ContainsFunc(nodes, func(n string) bool { return slices.Contains(g.Nodes, n) })
 	}
@@ -73,7 +73,7 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 		if !overlaps(other.Nodes) {
 			continue
 		}
-		if same, ok := other.Database(); ok && earlier && services.UnitWithSuffix(same.DatabaseUnit()) == unit {
+		if same, ok := other.Database(); ok && earlier && config.UnitWithSuffix(same.DatabaseUnit()) == unit {
 			v.fail(where, fmt.Sprintf("groups %q and %q both manage the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
 				"put all virtual IPs of the primary in one group")
 		}
@@ -86,7 +86,7 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 	}
 	for _, s := range v.cluster.Checks {
 		runsCheck := func(node string) bool { return v.cluster.RunsCheck(node, s.Name) }
-		if s.Everywhere != "" && services.UnitWithSuffix(s.Everywhere) == unit && slices.ContainsFunc(g.Nodes, runsCheck) {
+		if s.Everywhere != "" && config.UnitWithSuffix(s.Everywhere) == unit && slices.ContainsFunc(g.Nodes, runsCheck) {
 			v.fail(v.at("resources", s.Name, "everywhere"),
 				fmt.Sprintf("resource %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),

@@ -108,7 +108,7 @@ func (v *validator) validateEverywhere() {
 			v.fail(where, fmt.Sprintf("resource %q has everywhere = true, and a check has the same name", s.Name),
 				fmt.Sprintf("rename [checks.%s], or make it the check of the resource", tomltext.QuoteKey(s.Name)))
 		}
-		unit := services.UnitWithSuffix(s.Everywhere)
+		unit := config.UnitWithSuffix(s.Everywhere)
 		if other, ok := byUnit[unit]; ok {
 			v.fail(where, fmt.Sprintf("resources %q and %q both keep unit %s running", other, s.Name, s.Everywhere),
 				"keep one of them: several lines may name the same resource")
@@ -121,7 +121,7 @@ func (v *validator) validateEverywhere() {
 }
 
 func (v *validator) validateEverywhereIn(g *config.Group, s *config.ServiceCheck) {
-	if r := services.ResourceForUnit(g, services.UnitWithSuffix(s.Everywhere)); r != nil {
+	if r := services.ResourceForUnit(g, s.Everywhere); r != nil {
 		v.fail(v.at("resources", s.Name, "everywhere"),
 			fmt.Sprintf("resource %q keeps unit %s running on every node, but group %q stops it where the group does not run",
 				s.Name, s.Everywhere, g.Name),

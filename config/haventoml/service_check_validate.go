@@ -93,7 +93,7 @@ func subjectFix(kind config.CheckType, subject string) string {
 	example := fmt.Sprintf("use %s = %q", kind, subjectExamples[kind])
 	switch kind {
 	case config.CheckUnit:
-		base := strings.TrimSuffix(services.UnitWithSuffix(subject), filepath.Ext(services.UnitWithSuffix(subject)))
+		base := strings.TrimSuffix(config.UnitWithSuffix(subject), filepath.Ext(config.UnitWithSuffix(subject)))
 		isInvalid := func(r rune) bool { return !strings.ContainsRune(alphanumerics+`:-_.\@`, r) }
 		switch {
 		case len(subject) > 255 || strings.ContainsFunc(subject, isInvalid) || strings.HasPrefix(base, "@"):

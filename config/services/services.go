@@ -50,7 +50,7 @@ func ProvidedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck)
 
 	port := LocalPort(&s.HealthCheck)
 	switch {
-	case s.Type == config.CheckUnit && UnitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == UnitWithSuffix(s.Subject):
+	case s.Type == config.CheckUnit && config.UnitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == config.UnitWithSuffix(s.Subject):
 		return "unit " + s.Subject
 	case s.Type == config.CheckFile && mounts(r, s.Subject):
 		return "the file system of " + s.Subject
@@ -164,20 +164,10 @@ func Name(agent string) string {
 	return strings.TrimSuffix(agent[strings.LastIndexByte(agent, ':')+1:], ".service")
 }
 
-// UnitWithSuffix returns a unit's name with its suffix.
-func UnitWithSuffix(name string) string {
-	switch filepath.Ext(name) {
-	case ".service", ".mount", ".target", ".timer", ".socket", ".path", ".device", ".automount", ".swap", ".slice", ".scope":
-		return name
-	}
-	return name + ".service"
-}
-
-// ResourceForUnit returns the group's resource that runs a systemd unit, or nil. A bare word counts as
-// the unit of that name, which is right unless a script has the name.
+// ResourceForUnit returns the group's resource that runs a systemd unit, or nil.
 func ResourceForUnit(g *config.Group, unit string) *config.Resource {
 	for i := range g.Resources {
-		if r := &g.Resources[i]; UnitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unit {
+		if r := &g.Resources[i]; r.RunsUnit(unit) {
 			return r
 		}
 	}

@@ -2,7 +2,6 @@ package local
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"haven/cluster/api"
@@ -31,7 +30,8 @@ type instance struct {
 	check        checkPhase
 	result       protocol.Checked
 	failingSince clock.Instant
-	examination  uint64 // the ID of the ExamineUnits in progress, or 0
+	recoveredAt  clock.Instant // when it has last stopped failing
+	examination  uint64        // the ID of the ExamineUnits in progress, or 0
 	examinedAt   clock.Instant
 	finding      finding                // why the check fails
 	peerFailures map[string]peerFailure // by node
@@ -165,13 +165,8 @@ func (ln *Node) mayStopUnit(unit string) bool {
 		isOutdated := g == nil || g.Removed() || !state.SameResources(lg.def.Resources, g.Spec.Resources)
 		hasUnit := slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
 			isGone := lr.trimmed && lr.state() == api.ResourceStopped
-			return serviceName(lr.def.Agent) == serviceName(unit) && !isGone
+			return lr.def.RunsUnit(unit) && !isGone
 		})
 		return hasUnit || reported == api.GroupStopping || isOutdated && !ln.leaseExpired
 	})
-}
-
-// serviceName returns the shortest way to write a unit in a line.
-func serviceName(word string) string {
-	return strings.TrimSuffix(strings.TrimPrefix(word, "systemd:"), ".service")
 }

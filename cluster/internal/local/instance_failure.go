@@ -8,6 +8,7 @@ import (
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/cluster/unitstate"
+	"haven/config"
 )
 
 // An instance has failed if its unit ends without a plan or does not start, or if its check fails although nobody has
@@ -16,9 +17,8 @@ import (
 const (
 	// examineInterval is the time between two examinations of a unit whose check fails.
 	examineInterval = 3 * time.Second
-	// A check may fail for warmupTime after a start, which is the default start timeout of a service on one node, and for
-	// reloadTime after a reload.
-	warmupTime = time.Minute
+	// A check may fail for warmupTime after a start, like that of a service on one node, and for reloadTime after a reload.
+	warmupTime = config.DefaultScriptStartTimeout
 	reloadTime = 5 * time.Second
 	// failureReportTime is how long a failure stays in the reports. That outlasts an election, and keeps an old failure
 	// from being counted for a new group.
@@ -36,6 +36,9 @@ type finding struct {
 func (x *instance) handleCheck(ev protocol.Checked) {
 	x.result = ev
 	if ev.OK {
+		if x.isFailing() {
+			x.recoveredAt = x.local.Now
+		}
 		x.onCheck(checkPassed)
 		x.finding = finding{}
 		x.examination = 0
@@ -45,6 +48,10 @@ func (x *instance) handleCheck(ev protocol.Checked) {
 		x.failingSince = x.local.Now
 	}
 	x.onCheck(checkFailed)
+	if x.endedAt.After(ev.Passed) {
+		// Only this result may show that a probe has passed between the previous failure and the unit's end.
+		x.countFailure(api.FailureReport{Reason: x.end.reason, Output: x.end.output})
+	}
 }
 
 // followCheck finds out why the check fails, and reports its result.
@@ -171,10 +178,16 @@ func (x *instance) countFailure(f api.FailureReport) {
 }
 
 // hasRecovered reports whether the check has passed since the newest failure. The driver does not report each probe, so
-// a check that has never noticed a crash counts as having passed once the unit has run, and the next probe was due.
+// a check that has never noticed a crash counts as having passed only when it would otherwise have failed by now.
 func (x *instance) hasRecovered() bool {
-	if x.failedAt.IsZero() || x.result.Passed.After(x.failedAt) {
+	if x.failedAt.IsZero() || x.result.Passed.After(x.failedAt) || x.recoveredAt.After(x.failedAt) {
 		return true
 	}
-	return x.check == checkPassing && x.hasRun() && x.local.Now.Shortest(x.failedAt) >= x.def.Interval
+	return x.check == checkPassing && x.hasRun() && x.local.Now.Shortest(x.failedAt) >= timeToFail(x.def.HealthCheck)
+}
+
+// timeToFail returns the longest time for which a check keeps passing although none of its probes does.
+func timeToFail(c config.HealthCheck) time.Duration {
+	retries := time.Duration(c.Retry) * (c.RetryDelay + c.Timeout)
+	return time.Duration(c.Fall) * (c.Interval + c.Timeout + retries)
 }

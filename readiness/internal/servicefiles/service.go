@@ -32,7 +32,7 @@ func serviceOf(group string, r *config.Resource) (Service, bool) {
 	words := slices.Concat(r.Args, slices.Sorted(maps.Values(r.Params)))
 	s := Service{ID: r.IDIn(group), Parameters: strings.Join(words, "\n")}
 	if described.Command == "" {
-		s.Unit = services.UnitWithSuffix(path.Base(services.Name(r.Agent)))
+		s.Unit = config.UnitWithSuffix(path.Base(services.Name(r.Agent)))
 	}
 	return s, true
 }

@@ -37,6 +37,8 @@ func (c *command) check() error {
 		switch key {
 		case "everywhere":
 			s.Everywhere = value
+		case "fall":
+			s.Fall, err = strconv.Atoi(value)
 		case "interval":
 			s.Interval, err = time.ParseDuration(value)
 		case "replica":
@@ -119,10 +121,13 @@ func (n *node) serviceWorks(check string) bool {
 
 // serviceWillChange must be called before something happens that may change the result of a check.
 func (n *node) serviceWillChange(check string) {
+	var furtherProbes time.Duration
 	if d := n.daemon; d != nil && d.checkResults[check] && n.serviceWorks(check) {
 		d.checkPassed[check] = n.clocks().Add(-10 * time.Millisecond) // the probe has begun before the change
+		def, _ := n.lastConfig().ServiceCheck(check)
+		furtherProbes = time.Duration(def.Fall-1) * def.Interval
 	}
-	n.checkLater(check, n.w.between(checkDelay, 2*checkDelay))
+	n.checkLater(check, furtherProbes+n.w.between(checkDelay, 2*checkDelay))
 }
 
 // checkLater runs the check after a delay and reports a changed result.

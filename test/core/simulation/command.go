@@ -36,7 +36,7 @@ import (
 //	        [unsupplied: Haven cannot supply the handler that the file lacks]
 //	                                        DRBD with data and clients, for a later group with drbddisk::NAME
 //	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
-//	check NAME [nodes=… interval=D timeout=D replica=GROUP everywhere=UNIT]   of a service on all nodes, see needs
+//	check NAME [nodes=… interval=D timeout=D fall=N replica=GROUP everywhere=UNIT]   of a service on all nodes, see needs
 //	ungroup NAME   uncheck NAME   addnode NODE [witness|learner]   removenode NODE   unfence DEVICE
 //	alter [two_node=…] [boot_alone=…] [fence_delay=D] [watchdog=off|required|automatic[,TIMEOUT[,STOP_TIME]]]
 //	timing [profile=…] [keepalive=D deadtime=D warntime=D initdead=D]
