@@ -49,6 +49,7 @@ func (d *database) readBookmark() (string, error) {
 	}
 	if !d.bookmarkFailed.Swap(true) {
 		d.log.Warn("cannot read the bookmark of the server's history, so a restore goes unnoticed; "+
+			"Haven replaces an empty file; after any other error, make the file readable or delete it; "+
 			"if you have restored the data, run haven database copy on each replica", "error", err)
 	}
 	if errors.Is(err, nodefile.ErrDamaged) {

@@ -35,7 +35,7 @@ func TestPinnedBookmarksAreRead(t *testing.T) {
 	}
 }
 
-// A node may go back to version 0.5.0, which scans the whole file with these formats.
+// A node may go back to version 0.6.0 during an upgrade, which scans the first line with these formats.
 func TestPinnedBookmarksAreWritten(t *testing.T) {
 	written := func(bookmark string) string {
 		content := formatBookmark(bookmark)

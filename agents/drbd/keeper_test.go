@@ -217,7 +217,7 @@ func TestHelper(t *testing.T) {
 		"Pacemaker's handler":    {strings.Replace(own, "notify", "crm-fence-peer.sh", 1), "fence-peer r0", "7", asked, 7},
 		"another handler":        {"", "split-brain r0", "4", "drbdadm split-brain r0\n", 9},
 		"another resource":       {"", "fence-peer r1", "4", "drbdadm fence-peer r1\n", 9},
-		"version 0.5.0 is back":  {"", "fence-peer r0", "64", asked + undo, 4},
+		"an unmanaged resource":  {"", "fence-peer r0", "64", asked + undo, 4},
 		"Haven has been removed": {"", "fence-peer r0", "", undo, 4},
 		"the package is removed": {"", "withdraw", "4", undo, 0},
 	} {

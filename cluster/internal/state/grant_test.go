@@ -30,7 +30,7 @@ func TestGrantDespiteNewerCopy(t *testing.T) {
 	})
 }
 
-// A member with version 0.5.0 can become the coordinator again, or get a snapshot, and must then find its own state.
+// The stored log of version 0.5.0 may have this record, and must lead to the same state as it did then.
 func TestReleaseForABadPathIsRemembered(t *testing.T) {
 	releasedForBadPath := func(f *fixture) { f.commit(&ReleaseRecord{Group: "web", Prev: f.web.Index, BadPath: true}) }
 	verify(t, running(2, serviceAddress), func(f *fixture) string { return f.web.LeftBadPath }, []rule[string]{
