@@ -41,6 +41,8 @@ type Options struct {
 	Configuration func() *config.Cluster
 	// Admit starts or stops accepting guests. It is called with the Host locked.
 	Admit func(open bool)
+	// CheckVersion returns an error if a guest with that version of Haven cannot be a member.
+	CheckVersion func(version string) error
 	// Add applies a configuration with the new node. Once the configuration is stored, Add calls sendFile to send the
 	// node its file. Any error, including one from sendFile, undoes the change. A guest with the name of a dead node
 	// replaces that node.
@@ -286,6 +288,11 @@ func (h *Host) admitGuest(ctx context.Context, s *session, w *jsonConn, terms Te
 	err = w.recv(&agreed, linkTestDuration+proofTimeout)
 	if err != nil || !agreed.Yes || len(problems) > 0 {
 		return name, errors.Join(append(toErrors(problems), err, errors.New("the joining machine did not confirm"))...)
+	}
+
+	// This comes after the consent, because a guest takes every earlier problem for that of a firewall.
+	if err := h.options.CheckVersion(guest.Version); err != nil {
+		return name, errors.Join(err, w.send(admission{Error: err.Error()}, proofTimeout))
 	}
 
 	// The guest has nothing more to send. Any input, or EOF, cancels the attempt.

@@ -50,6 +50,12 @@ func newTestHost(t *testing.T) *testHost {
 		Version: "1", Node: "n1", Keys: key.NewRing(key.Keys{theKey}), Log: slog.New(slog.DiscardHandler),
 		Configuration: func() *config.Cluster { return &c },
 		Admit:         x.open.Store,
+		CheckVersion: func(version string) error {
+			if version != "1" {
+				return errors.New("too old")
+			}
+			return nil
+		},
 		Add: func(ctx context.Context, n config.Node, by string, hand func(string) error) error {
 			if why := x.refuses.Load().(string); why != "" {
 				return errors.New(why)
@@ -331,4 +337,16 @@ func TestWitnessTokenMakesNoNode(t *testing.T) {
 	if _, err := x.ask(x.address, token); err == nil || !strings.Contains(err.Error(), "the token is for a witness") {
 		t.Errorf("an honest guest is told: %v", err)
 	}
+}
+
+func TestRefusedVersionIsNotAdded(t *testing.T) {
+	t.Parallel()
+	x := newTestHost(t)
+	token := x.invite()
+	g := Guest{Name: "n2", Addresses: []string{"127.0.31.2"}, Version: "0", Progress: func(string, ...any) {}}
+	_, err := g.Ask(t.Context(), x.address, token)
+	if err == nil || err.Error() != "n1 reports: too old" || x.added.Load() != 0 {
+		t.Fatalf("%d nodes were added, and the guest is told: %v", x.added.Load(), err)
+	}
+	x.joins(token)
 }

@@ -61,6 +61,7 @@ func New(o Options) *Admission {
 				o.Admit(nil)
 			}
 		},
+		CheckVersion: func(guest string) error { return refuseOldGuest(guest, o.Published.Status().ClusterVersion) },
 		Add: func(ctx context.Context, n config.Node, by string, sendFile func(file string) error) error {
 			return ad.redactError(n, ad.add(ctx, n, by, sendFile))
 		},
@@ -187,6 +188,18 @@ func (ad *Admission) add(ctx context.Context, n config.Node, by string, sendFile
 	}
 	return fmt.Errorf("%w; %s is still in a pending configuration: apply one without it (%w)",
 		err, n.Name, rollbackErr)
+}
+
+// refuseOldGuest fails if a guest's version of Haven, such as "0.6.0", is older than the cluster version. Its daemon could
+// not read the cluster's state, so the join would only time out. A version of another form is left to that timeout.
+func refuseOldGuest(guest string, cluster api.ClusterVersion) error {
+	var minor api.ClusterVersion
+	_, err := fmt.Sscanf(guest, "0.%d.", &minor)
+	if err == nil && minor < cluster {
+		return fmt.Errorf("the cluster needs Haven %v or newer, but the joining machine has %s: install Haven %s there, and join again",
+			cluster, guest, version.Number())
+	}
+	return nil
 }
 
 // refuseSecondWitness fails if guest would be a second witness. Validation refuses that too, but a witness is not told

@@ -116,3 +116,23 @@ func TestLeaveWaitsForTheRemoval(t *testing.T) {
 		t.Errorf("it was never told of its removal, and has left: %+v", r)
 	}
 }
+
+func TestGuestOlderThanTheClusterIsRefused(t *testing.T) {
+	for _, c := range []struct {
+		guest   string
+		cluster api.ClusterVersion
+		refused bool
+	}{
+		{"0.6.0", 7, true},
+		{"0.9.1", 10, true},
+		{"0.6.0", 6, false},
+		{"0.7.0", 6, false},
+		{"0.7.0-dev.20270109175117.g3679b1b0", 7, false},
+		{"0.10.0", 9, false},
+		{"1.0.0", 7, false},
+	} {
+		if err := refuseOldGuest(c.guest, c.cluster); (err != nil) != c.refused {
+			t.Errorf("Haven %s under the cluster version %v: got %v, want refused = %t", c.guest, c.cluster, err, c.refused)
+		}
+	}
+}
