@@ -24,7 +24,8 @@ func TestStatusOnATerminal(t *testing.T) {
 			api.Reason{Node: "n2", Code: "silent", Text: "no heartbeat from n2"})
 	}
 	trouble.Devices = []api.DeviceStatus{{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: api.CheckFailed,
-		Reason: "monitor timed out after 1m0s, and so did the attempt before it"}}
+		FailedTargets: []string{"n2"},
+		Reason:        "monitor timed out after 1m0s, and so did the attempt before it"}}
 
 	var out bytes.Buffer
 	for _, s := range []api.Status{clitest.Office(), trouble} {

@@ -292,7 +292,8 @@ var situations = []struct {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000,
 			Fencing: &api.FencingStatus{State: "failed", Why: "web requires fencing", Tries: 3, Reason: "ipmi2 from n1: timed out after 1m0s"}}
 		s.Devices = []api.DeviceStatus{
-			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: exit code 1: Unable to connect"},
+			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, FailedTargets: []string{"n2"},
+				State: "failed", Reason: "monitor: exit code 1: Unable to connect"},
 		}
 		clitest.SetGroupState(clitest.Group(s, "web"), "unknown", "n2")
 		clitest.Group(s, "web").Why = append(clitest.Group(s, "web").Why[:0],
@@ -311,7 +312,8 @@ var situations = []struct {
 	}, nil, 1},
 	{"fence-device-fails", func(s *api.Status) {
 		s.Devices = []api.DeviceStatus{{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"},
-			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: timed out after 1m0s"}}
+			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, FailedTargets: []string{"n2"},
+				State: "failed", Reason: "monitor: timed out after 1m0s"}}
 	}, nil, 1},
 	{"watchdog", func(s *api.Status) {
 		s.Nodes[0].Watchdog, s.Nodes[1].Watchdog = 10_000, 15_000

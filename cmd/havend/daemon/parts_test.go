@@ -27,6 +27,7 @@ func TestOrderOfParts(t *testing.T) {
 		"configuration of directors",
 		"shortages",
 		"logs of services",
+		"units",
 		"needs",
 		"hooks",
 		"ports",

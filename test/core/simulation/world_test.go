@@ -84,8 +84,10 @@ func TestAThirdNodeRelays(t *testing.T) {
 }
 
 func TestClocks(t *testing.T) {
-	w, _ := fakes(t, chatter, "cluster nodes=n1,n2", "drift n1 4000 -4000", "boot all", "run 100s")
+	w, _ := fakes(t, chatter, "cluster nodes=n1,n2", "boot all")
 	n := w.byName["n1"]
+	n.clock.bootRate, n.clock.rawRate = 4000, -4000
+	w.Run(100 * time.Second)
 	before := n.clocks()
 	if boot, raw := before.Boot-10*time.Second, before.Raw-10*time.Second; boot != 100400*time.Millisecond || raw != 99600*time.Millisecond {
 		t.Errorf("after 100 s the clocks read %s and %s", boot, raw)
