@@ -66,6 +66,9 @@ type CopyState struct {
 	ServesPeer bool `json:"serves_peer,omitempty"`
 	// PeerUpToDate is true if another node was just seen to have all of this node's data. False means unknown.
 	PeerUpToDate bool `json:"peer_up_to_date,omitempty"`
+	// Blank is true if this node's copy has been discarded, so that the next connection resyncs every block to it. False
+	// means unknown. A node without any copy is blank only under replication.ConnectionAfterDiscard.
+	Blank bool `json:"blank,omitempty"`
 	// Latency is the mean time that the copy's disk has needed for a request, in the last 30 s. It is 0 unless all copies
 	// have received the same writes during that time, and no other work such as a resync.
 	Latency time.Duration `json:"latency,omitempty"`

@@ -7,6 +7,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster/protocol"
+	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
@@ -100,6 +101,11 @@ func (m *Manager) awaitCopyReport(ctx context.Context, v View, seen *config.Clus
 func (m *Manager) SampleCopies(number int64) {
 	m.sample.Store(number)
 	wakeUp(m.sampleNow)
+}
+
+// PermitConnection says whether this node's copy of some storage may be connected to the other copy.
+func (m *Manager) PermitConnection(storage string, connection replication.Connection) {
+	m.connections.Store(storage, connection)
 }
 
 // replicatedGroups returns the groups that this node may run, reduced to their replicated resources.

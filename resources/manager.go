@@ -83,6 +83,8 @@ type Manager struct {
 	sample    atomic.Int64  // see SampleCopies
 	sampleNow chan struct{} // signals a new sample number
 
+	connections sync.Map // replication.Connection by storage name; see PermitConnection
+
 	mu            sync.Mutex
 	networkWatch  networkWatch
 	endClaimWatch context.CancelFunc // nil before the first WatchClaims

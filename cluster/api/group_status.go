@@ -109,6 +109,9 @@ type GroupStatus struct {
 	// Diverged lists the copies of the group's data that were written during a partition, and have changes that the owner's
 	// copy lacks.
 	Diverged []DivergedCopy `json:"diverged,omitempty"`
+	// Mismatches lists the replicated resources whose copies stay disconnected after a restore from a backup. "restored" is
+	// the node whose copy Haven is going to overwrite, and is absent if an operator has to choose.
+	Mismatches []Mismatch `json:"mismatches,omitempty"`
 	// DoubleMounts lists each "resource" that was found active on a "node" while the "owner" had it too, until a cleanup.
 	DoubleMounts []StrayStorage `json:"double_mounts,omitempty"`
 	// StuckDisks lists the group's disks that complete no I/O, at most one for each node. The list is empty without contact
@@ -334,6 +337,13 @@ type DivergedCopy struct {
 	Node   string `json:"node"`
 	Served int64  `json:"served_ms"` // how long this copy served during the partition, in milliseconds
 	Kept   int64  `json:"kept_ms"`   // the same for the copy that was kept
+}
+
+// Mismatch is replicated storage whose copies differ in blocks of which the storage knows nothing, because a node was
+// restored from a backup.
+type Mismatch struct {
+	Resource string `json:"resource"`
+	Restored string `json:"restored,omitempty"`
 }
 
 // Ban is an operator's request that keeps a group off a node.

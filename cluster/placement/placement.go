@@ -98,6 +98,8 @@ type CopyState struct {
 	ServesPeer bool `json:"p,omitempty"`
 	// PeerUpToDate means that another node is known to have a complete copy.
 	PeerUpToDate bool `json:"w,omitempty"`
+	// Blank means that this node's copy has been discarded, so that the next connection resyncs every block to it.
+	Blank bool `json:"b,omitempty"`
 	// Latency is the mean time that the copy's disk has needed for a request, in the last 30 s. It is 0 unless all copies
 	// have received the same writes during that time, and no other work such as a resync.
 	Latency time.Duration `json:"l,omitempty"`

@@ -142,6 +142,13 @@ type (
 	// time.
 	SampleCopies struct{ Number int64 }
 
+	// PermitConnection says whether this node's copy of replicated storage may be connected, until the next PermitConnection. Without
+	// one, replication.ConnectionUndecided holds. The effect precedes any operation that depends on it.
+	PermitConnection struct {
+		Storage    string // see config.Resource.StorageName
+		Connection replication.Connection
+	}
+
 	// Reply answers a request or a reload given on this node.
 	Reply struct {
 		ID     string
@@ -232,6 +239,8 @@ func (Announce) effect() {}
 
 func (WatchClaims) effect()  {}
 func (SampleCopies) effect() {}
+
+func (PermitConnection) effect() {}
 
 func (Reply) effect() {}
 

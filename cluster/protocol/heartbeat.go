@@ -67,6 +67,11 @@ type Condition struct {
 	DuplicateNodes []string      `json:"t2,omitempty"` // the node names that this node hears from two machines
 	Hardware       api.Hardware  `json:"hw,omitzero"`  // set until this node has joined
 
+	// Mark is the Identity.Mark that this node has stored. BeganEmpty means that this daemon has found no store, and has
+	// stored no mark since.
+	Mark       uint64 `json:"mk,omitempty"`
+	BeganEmpty bool   `json:"be,omitempty"`
+
 	// EarliestReset and Pausable are WatchdogArmed.Earliest and WatchdogArmed.Pausable.
 	EarliestReset time.Duration `json:"we,omitempty"`
 	Pausable      bool          `json:"wp,omitempty"`
@@ -108,7 +113,7 @@ func (c *Condition) Differs(d *Condition) bool {
 		return true
 	case c.NoPing != d.NoPing, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
 		return true
-	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.Softdog != d.Softdog:
+	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.Softdog != d.Softdog, c.Mark != d.Mark:
 		return true
 	case c.Pausable != d.Pausable, c.OnlyUnreliable != d.OnlyUnreliable, c.Unfed != d.Unfed:
 		return true

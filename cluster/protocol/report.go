@@ -184,6 +184,8 @@ type CopyReport struct {
 	Sole bool `json:"s,omitempty"`
 	// ServesPeer is CopyState.ServesPeer.
 	ServesPeer bool `json:"p,omitempty"`
+	// Blank is CopyState.Blank.
+	Blank bool `json:"b,omitempty"`
 	// After is the log index of the last state.NewestCopyRecord that the node knew before it asked the storage, or 0. The
 	// report applies only to that record.
 	After uint64 `json:"a,omitempty"`

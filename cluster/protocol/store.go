@@ -6,6 +6,8 @@ type Identity struct {
 	Node    string `json:"node"`    // the node to which the store belongs
 	Lineage string `json:"lineage"` // 128 random bits in hex; empty until the node belongs to a lineage
 	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
+	// Mark rises while the node has replicated data, in any lineage, and so reveals a restore; see state.MarkRecord.
+	Mark uint64 `json:"mark,omitempty"`
 }
 
 // FenceIntent records that one of two nodes is about to fence the other. The intent is stored before the fencing begins,

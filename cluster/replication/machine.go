@@ -6,10 +6,15 @@ type Machine struct {
 	Node string `json:"node"`
 	// Lost means that the machine has been replaced or removed, so the copy is gone.
 	Lost bool `json:"lost,omitempty"`
+	// Restored qualifies Lost: the machine still exists, but has been restored from a backup, with an older copy.
+	Restored bool `json:"restored,omitempty" since:"7"`
 }
 
 // On returns the machine that has a node's name now.
 func On(node string) Machine { return Machine{Node: node} }
+
+// BeforeRestore returns the machine that a node was until it was restored from a backup.
+func BeforeRestore(node string) Machine { return Machine{Node: node, Lost: true, Restored: true} }
 
 // Is reports whether m is the machine that has a node's name now.
 func (m Machine) Is(node string) bool { return m == On(node) }
@@ -27,7 +32,10 @@ func (m Machine) Member() string {
 
 // String returns the machine's name for messages.
 func (m Machine) String() string {
-	if m.Lost {
+	switch {
+	case m.Restored:
+		return m.Node + " before its restore"
+	case m.Lost:
 		return "the old " + m.Node
 	}
 	return m.Node

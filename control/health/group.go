@@ -95,6 +95,7 @@ var (
 
 func (a *assessment) assessGroup(g api.GroupStatus) {
 	a.assessDiverged(g)
+	a.assessMismatches(g)
 	a.assessDoubleMounts(g)
 	a.assessInterference(g)
 	a.assessUnconfirmedHosts(g)

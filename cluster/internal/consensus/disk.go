@@ -126,6 +126,9 @@ func (m *Member) StoreSaved(seq uint64) {
 		f()
 		m.Stale = true // decisions and reports have waited for this write
 	}
+	if seq == m.markWrite.seq {
+		m.Stale = true // the next report has the mark
+	}
 	if l := m.Log; l != nil && l.ready != nil && l.seq == seq {
 		rd := l.ready
 		l.ready = nil

@@ -92,6 +92,7 @@ func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
 	// The node was recorded as fenced but is still up, and must stop all groups before joining again.
 	case ns.HasJoined(p.boot, p.runID) && !p.Rejoining && !endsWait:
 		ad.decideThaw(node, ns, p)
+		ad.decideMark(node, ns, p)
 		if p.Probed && p.Watchdog != ns.Watchdog {
 			ad.proposeWatchdog(node, p)
 		}
@@ -137,6 +138,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		return
 	}
 
+	ad.findRestore(r, p)
 	c.proposeOnce(r)
 	ad.noteColdStart(node, ns, p)
 	if p.Rejoining {

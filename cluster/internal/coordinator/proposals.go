@@ -128,6 +128,10 @@ func subjectOf(record state.Record) string {
 		return "switchover " + r.Group
 	case *state.ForcedMoveRecord:
 		return "forced move " + r.Group
+	case *state.MarkRecord:
+		return "mark " + r.Node
+	case *state.MismatchRecord:
+		return aboutStorage(r.Storage)
 	case *state.NewestCopyRecord:
 		return aboutStorage(r.Storage)
 	case *state.ActivateConfigRecord, *state.CancelConfigRecord:

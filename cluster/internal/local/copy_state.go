@@ -128,12 +128,13 @@ func (lr *localResource) copyReport(copyState protocol.CopyState) (r protocol.Co
 	r = protocol.CopyReport{
 		Sole:       copyState.Sole != "" && lr.phase == resourceRunning,
 		ServesPeer: copyState.ServesPeer,
+		Blank:      copyState.Blank,
 		After:      lr.copyStateAfter,
 	}
 	if copyState.PeerUpToDate {
 		r.PeerUpToDateAt = r.After
 	}
-	if !r.Sole && !r.ServesPeer && r.PeerUpToDateAt == 0 {
+	if !r.Sole && !r.ServesPeer && !r.Blank && r.PeerUpToDateAt == 0 {
 		return r, false
 	}
 	r.Storage = lr.def.StorageName()

@@ -76,6 +76,7 @@ func (ln *Node) Reconcile() {
 	ln.operate()
 	ln.superviseInstances()
 	ln.updateLifetimes()
+	ln.raiseMark()
 }
 
 // LogOpened must be called when this node switches to another log. The next report is then a full report.

@@ -76,7 +76,9 @@ func (ln *Node) Condition() protocol.Condition {
 	failedDevices, stillFenceable := ln.fencer.failedDevices()
 	return protocol.Condition{
 		DuplicateNodes:   ln.consensus.DuplicateNodes(),
+		BeganEmpty:       ln.consensus.BeganEmpty(),
 		Hardware:         hardware,
+		Mark:             ln.consensus.StoredMark(),
 		Probed:           ln.readyToJoin(),
 		Fencings:         ln.fencer.fenceReports(),
 		FailedDevices:    failedDevices,

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
+	"haven/cluster/replication"
 	"haven/internal/clock"
 	"haven/problem"
 )
@@ -60,8 +61,11 @@ type Node struct {
 	shortage bool              // see protocol.ShortageChanged
 	problems []problem.Problem // see protocol.Observed
 
-	disks  map[string]protocol.DiskReport // see protocol.DisksReported
-	copies map[string]copySample          // by storage name; see copyOf
+	disks       map[string]protocol.DiskReport    // see protocol.DisksReported
+	copies      map[string]copySample             // by storage name; see copyOf
+	connections map[string]replication.Connection // the newest PermitConnection, by storage name
+
+	markedAt clock.Instant // when this daemon has last raised its mark, or zero
 
 	catchUp  catchUp
 	claims   claimWatch
@@ -87,6 +91,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		inspections:       map[string]protocol.Inspected{},
 		evidence:          map[string]api.Evidence{},
 		copies:            map[string]copySample{},
+		connections:       map[string]replication.Connection{},
 	}
 	ln.fencer = fencer{
 		local:    ln,

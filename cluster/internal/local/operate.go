@@ -128,6 +128,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateKeepPolicy(lg)
 	ln.killIfOverdue(lg)
 	ln.updateDatabase(lg)
+	ln.updateConnections(lg)
 	ln.updateLink(lg)
 	ln.updateDisk(lg)
 	ln.updateSelfFencing(lg)

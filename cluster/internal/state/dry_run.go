@@ -37,7 +37,7 @@ func (s *State) WithRequests(index uint64, requests []api.Request) *State {
 func (s *State) WithDataAccepted(g *Group, node string) *State {
 	trial := *s
 	trial.Storage = slices.Clone(s.Storage)
-	trial.clearNewest(g)
+	trial.acceptCopy(0, g, node)
 	*trial.DatabaseOf(g) = Database{Primary: replication.On(node)}
 	return &trial
 }

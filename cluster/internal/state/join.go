@@ -24,6 +24,12 @@ type JoinRecord struct {
 	RanTwice         []string      `json:"ct,omitempty"` // groups that have run on both sides
 	Former           []Storage     `json:"db,omitempty"` // the storage records of the abandoned lineage
 	Dropped          []api.Notice  `json:"d,omitempty"`  // requests that are lost with that lineage
+
+	// Mark is the mark that the node has stored, and Restore is what that mark has shown. Serving then lists the groups
+	// that have been running on the old data, and keep running.
+	Mark    uint64   `json:"mk,omitempty" since:"7"`
+	Restore Restore  `json:"rs,omitempty" since:"7"`
+	Serving []string `json:"sv,omitempty" since:"7"`
 }
 
 func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -35,6 +41,10 @@ func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	n.Text += s.applyJoin(at.index, r)
 	n.Text += s.resumeAfterReboots()
 	s.mergeDatabases(at.index, r)
+	if restored := s.applyRestore(at.index, r); restored != "" { // last, because the node's own records are outdated too
+		n.Level = api.LevelWarn
+		n.Text += restored
+	}
 	return n, true
 }
 
@@ -97,7 +107,8 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns.EverJoined = true
 	ns.Boot = r.Boot
 	ns.RunID = r.RunID
-	ns.Watchdog = r.Watchdog // if the node were lost before a later entry said so, its groups would never fail over
+	ns.Mark = max(ns.Mark, r.Mark) // never lower, or the restore of a later backup would escape notice
+	ns.Watchdog = r.Watchdog       // if the node were lost before a later entry said so, its groups would never fail over
 
 	s.outdateHandovers(r.Node)
 	s.keepGroups(index, r.Kept)
@@ -134,7 +145,7 @@ func (s *State) keepGroups(index uint64, kept []KeptGroup) {
 		}
 		s.advanceAdoption(index, g, ownerChosen, "")
 		g.keepOn(index, k.Node)
-		s.clearNewest(g) // the node continues with its own copy of the data
+		s.acceptCopy(index, g, k.Node) // the node continues with its own copy of the data
 		if g.HasData() && g.Moved != k.Node {
 			g.Moved = "" // the move would switch to the other copy
 		}

@@ -45,6 +45,11 @@ func newestOn(index uint64, node string) NewestCopy {
 // Exists reports whether one node alone has the newest data.
 func (n NewestCopy) Exists() bool { return !n.Holder.IsZero() }
 
+// isCertain reports whether a member has the newest data, and the other copy has nothing of its own.
+func (n NewestCopy) isCertain() bool {
+	return n.Holder.Member() != "" && !n.Presumed && n.Diverged == nil
+}
+
 // outdates reports whether a node's copy may lack writes.
 func (n NewestCopy) outdates(node string) bool {
 	return n.Exists() && (!n.Holder.Is(node) || n.Disputed)
@@ -67,6 +72,7 @@ func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	}
 	st.Newest = newestOn(at.index, r.Node)
 	st.Newest.Diverged = r.Diverged
+	st.Mismatch.protectBoth() // the restored copy may have been written
 
 	n := s.storageNotice(r.Storage, api.NoticeNewest, r.Node, r.Reason)
 	if r.Diverged != nil {
@@ -137,11 +143,15 @@ func (s *State) HasNewestCopy(g *Group) bool {
 	return false
 }
 
-// clearNewest forgets which node has the newest data of the group's storage, so that the owner's copies become
-// authoritative.
-func (s *State) clearNewest(g *Group) {
-	for _, n := range s.NewestCopies(g) {
-		*n = NewestCopy{}
+// acceptCopy makes a node's copies of the group's storage authoritative, by forgetting which node has the newest data.
+// With a Mismatch, the storage cannot tell that the other copy differs, so the log has to.
+func (s *State) acceptCopy(index uint64, g *Group, node string) {
+	for r := range s.NewestCopies(g) {
+		st := s.storageRecord(g, *r)
+		st.Newest = NewestCopy{}
+		if st.Mismatch.Exists() {
+			st.trustOnly(index, node)
+		}
 	}
 }
 
@@ -275,6 +285,8 @@ func (s *State) WhyOutdated(g *Group, node string) string {
 		case !n.outdates(node):
 		case n.Holder.Is(node): // the record is disputed
 			return fmt.Sprintf("another node had the newest data of %s, and the replicas have not been in sync since", r.Name)
+		case n.Holder.Restored:
+			return fmt.Sprintf("%s had the newest data of %s, but was restored from a backup", n.Holder.Node, r.Name)
 		case n.Presumed:
 			return fmt.Sprintf("%s may have written to %s while %s was offline", n.Holder, r.Name, node)
 		default:

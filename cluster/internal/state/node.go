@@ -17,6 +17,9 @@ type Node struct {
 	Standby    bool         `json:"standby,omitempty"`
 	Hardware   api.Hardware `json:"hardware,omitzero"` // as reported at the last join
 
+	// Mark is the highest mark that the node is known to have stored; see MarkRecord.
+	Mark uint64 `json:"mark,omitempty"`
+
 	// Offline means that the node has shut down, was fenced or has been silent for a while, and has not answered since.
 	// Offline is not the opposite of Joined, because a returning node votes before joining. See AbsentVoters.
 	Offline bool `json:"offline,omitempty"`

@@ -111,6 +111,8 @@ var recordTypes = map[string]reflect.Type{
 	"pausable":      reflect.TypeFor[PausableRecord](),
 	"watchdog-test": reflect.TypeFor[WatchdogTestRecord](),
 	"exposed":       reflect.TypeFor[UnfencedStorageRecord](),
+	"mark":          reflect.TypeFor[MarkRecord](),
+	"mismatch":      reflect.TypeFor[MismatchRecord](),
 	"thawed":        reflect.TypeFor[ThawedRecord](),
 	"activate":      reflect.TypeFor[ActivateConfigRecord](),
 	"cancel-config": reflect.TypeFor[CancelConfigRecord](),

@@ -31,6 +31,7 @@ func (s *State) replaceNode(req *appliedRequest) {
 	s.forgetNode(req)
 
 	ns := s.ensureNode(req.Node)
+	ns.Mark = 0
 	isCurrent := func(a string) bool { return slices.Contains(n.Addresses, a) }
 	older := slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), isCurrent)
 	all := slices.Concat(older, n.Addresses)
@@ -63,6 +64,7 @@ func (s *State) markCopiesLost(index uint64, node string) {
 		case st.Newest.Holder.Is(node):
 			st.Newest = newestOn(index, node)
 			st.Newest.Holder.Lost = true
+			st.Mismatch.protectBoth()
 		case st.Newest.Exists():
 			st.Newest.Index = index // invalidates the holder's reports of a second copy, which may be the lost copy
 		}

@@ -38,6 +38,8 @@ type Storage struct {
 	Database    Database           `json:"database,omitzero"`
 	// Newest is set while only one node has the newest data of storage that is no database.
 	Newest NewestCopy `json:"newest,omitzero"`
+	// Mismatch is set only together with Newest.
+	Mismatch Mismatch `json:"mismatch,omitzero" since:"7"`
 }
 
 // IsDatabase reports whether the record is about a database.
@@ -212,6 +214,8 @@ func (st *Storage) inherit(old Storage) {
 	case old.Newest.outdates(st.Newest.Holder.Node):
 		st.Newest = old.Newest
 		st.Newest.Disputed = true
+		st.Mismatch = cmp.Or(st.Mismatch, old.Mismatch)
+		st.Mismatch.protectBoth()
 	}
 }
 

@@ -60,6 +60,9 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		if n.Diverged != nil {
 			out.Diverged = append(out.Diverged, *n.Diverged)
 		}
+		if mismatch := st.MismatchOf(g, *r); mismatch.Exists() {
+			out.Mismatches = append(out.Mismatches, api.Mismatch{Resource: r.Name, Restored: mismatch.Restored})
+		}
 	}
 	rep.addResourceStatuses(&out, g, unknown == nil)
 

@@ -16,6 +16,8 @@ func (p *player) putBack(node, what, away string) {
 	if !p.calmDown() {
 		return
 	}
+	// A younger backup could escape notice. Resyncs end meanwhile, so the node does not have the only complete copy.
+	p.do("run 70s")
 	switch what {
 	case "memory":
 		p.do("revert " + node)
@@ -25,6 +27,8 @@ func (p *player) putBack(node, what, away string) {
 		p.do("restore " + node)
 		p.do("run " + away)
 		p.do("restart " + node)
+	case "blackout":
+		p.restoreInBlackout(node, away)
 	default:
 		p.do("crash " + node)
 		p.do("restore " + node + " machine")
@@ -35,6 +39,21 @@ func (p *player) putBack(node, what, away string) {
 		p.do("boot " + node)
 	}
 	p.awaitReturn(node)
+}
+
+// restoreInBlackout restores a machine while all are off. That machine and the last other one boot first.
+func (p *player) restoreInBlackout(node, away string) {
+	var others []string
+	for _, m := range p.world.Machines() {
+		p.do("crash " + m.Name)
+		if m.Name != node {
+			others = append(others, m.Name)
+		}
+	}
+	p.do("restore " + node + " machine")
+	p.do("boot " + node + " " + others[len(others)-1])
+	p.do("run " + away)
+	p.do("boot " + strings.Join(others[:len(others)-1], " "))
 }
 
 // bootClone boots the clone of a node beside a healthy cluster, where it takes over the address of the original.

@@ -27,7 +27,8 @@ import (
 //	crashservice GROUP NAME   a service of such a group crashes, and its owner must restart it
 //	calm                      all faults end, and the administrator waits until all nodes are online
 //	putback NODE WHAT [D]     after calm, the node is away for D, and its backup is restored. WHAT is its "state", its whole
-//	                          "machine", the same with an "emptied" cluster state, or the snapshot of its "memory"
+//	                          "machine", the same with an "emptied" cluster state or during a "blackout", or the
+//	                          snapshot of its "memory"
 //	bootclone NODE            if the other nodes are online, NODE-twin boots, and gets the packets for NODE
 //	losereplica NODE GROUP HOW   after calm, if the status is OK, the node's replica has a "disk-error" or gets a "new-disk"
 //	confirm NODE AT           the administrator confirms that a node is off, if it is, and keeps it off until calm

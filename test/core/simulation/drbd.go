@@ -29,9 +29,12 @@ const (
 // writeSet is a set of writes, by their numbers. It must not be copied.
 type writeSet struct{ bits big.Int }
 
-func (s *writeSet) add(write int)        { s.bits.SetBit(&s.bits, write, 1) }
-func (s *writeSet) copyFrom(o *writeSet) { s.bits.Set(&o.bits) }
-func (s *writeSet) keepOnly(o *writeSet) { s.bits.And(&s.bits, &o.bits) }
+func (s *writeSet) add(write int)         { s.bits.SetBit(&s.bits, write, 1) }
+func (s *writeSet) copyFrom(o *writeSet)  { s.bits.Set(&o.bits) }
+func (s *writeSet) keepOnly(o *writeSet)  { s.bits.And(&s.bits, &o.bits) }
+func (s *writeSet) addAll(o *writeSet)    { s.bits.Or(&s.bits, &o.bits) }
+func (s *writeSet) removeAll(o *writeSet) { s.bits.AndNot(&s.bits, &o.bits) }
+func (s *writeSet) isEmpty() bool         { return s.bits.Sign() == 0 }
 
 // countMissing returns how many writes of o are missing from s.
 func (s *writeSet) countMissing(o *writeSet) (count int) {
@@ -78,6 +81,10 @@ type volumeCopy struct {
 	disk     string // its state while it is attached
 	peerDisk string // the peer's, as last known
 	blank    bool   // it has no metadata, and cannot be attached
+	// untracked has the writes that a restore has taken from this copy. DRBD believes that the copy still has them.
+	untracked writeSet
+	// wasPrimary means that the restored copy was Primary, so that DRBD sends its recent blocks to a peer that is level.
+	wasPrimary bool
 
 	diskHasFailed bool // the agent's marker, which is on the node's own disk
 
@@ -85,6 +92,7 @@ type volumeCopy struct {
 	detached    bool
 	supplied    bool // Haven has set the fencing policy and its handler
 	primary     bool
+	standAlone  bool // it does not try to connect
 	connected   bool // by this node's view: each side notices a loss at its own time
 	silentSince time.Duration
 	handler     *fencePeerCall // nil: none is running
@@ -197,12 +205,23 @@ func (v *volume) updateConnection() {
 	}
 }
 
-// behind reports whether the peer has writes that this copy lacks.
-func (c *volumeCopy) behind() bool { return c.data.countMissing(&c.peer.data) > 0 }
+// behind reports whether DRBD knows that the peer has writes which this copy lacks.
+func (c *volumeCopy) behind() bool {
+	if c.untracked.isEmpty() {
+		return c.data.countMissing(&c.peer.data) > 0
+	}
+	var believed writeSet
+	believed.copyFrom(&c.data)
+	believed.addAll(&c.untracked)
+	return believed.countMissing(&c.peer.data) > 0
+}
 
 // refuses reports whether the node drops a new connection: a resync overwrites neither a Primary's data, nor writes
 // that the peer lacks.
 func (c *volumeCopy) refuses() bool {
+	if c.standAlone {
+		return true
+	}
 	if c.diskHangs() {
 		return true // it cannot write its metadata
 	}
@@ -243,6 +262,7 @@ func (v *volume) synchronize() {
 		v.syncLeft -= volumeTick
 	default:
 		target.data.copyFrom(&target.peer.data)
+		target.data.removeAll(&target.untracked)
 		target.disk = diskUpToDate
 		v.syncTarget = nil
 		v.w.tracef("%s has resynced %s", target.n.name, v.name)
@@ -253,6 +273,12 @@ func (v *volume) synchronize() {
 }
 
 func (v *volume) compareCopies() {
+	for _, c := range v.copies {
+		if c.wasPrimary && !c.behind() && !c.peer.primary {
+			c.peer.data.removeAll(&c.untracked)
+		}
+		c.wasPrimary = false
+	}
 	for _, c := range v.copies {
 		switch {
 		case c.disk != diskInconsistent && !c.behind():
@@ -327,6 +353,7 @@ func (c *volumeCopy) requestPrimary() bool {
 func (c *volumeCopy) powerOff() {
 	c.primary = false
 	c.supplied = false
+	c.standAlone = true
 	c.handler = nil
 	c.disconnect()
 	c.attach()
@@ -353,10 +380,17 @@ func (c *volumeCopy) overwrite() error {
 	return nil
 }
 
+// discard gives the copy new metadata, so that the next resync fills all of it.
+func (c *volumeCopy) discard() {
+	c.data = writeSet{}
+	c.untracked = writeSet{}
+	c.wasPrimary = false
+	c.disk = diskInconsistent
+}
+
 // erase puts in a new disk.
 func (c *volumeCopy) erase() {
-	c.data = writeSet{}
-	c.disk = diskInconsistent
+	c.discard()
 	c.blank = true
 	c.detached = true
 }

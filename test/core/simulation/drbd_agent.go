@@ -7,6 +7,7 @@ import (
 	"haven/agents/drbd"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/cluster/replication"
 )
 
 // The agent's side of a volume. The decisions are those of package drbd; only the loops around them are modelled.
@@ -33,6 +34,9 @@ type copyAgent struct {
 func (c *volumeCopy) status() *drbd.Status {
 	peer := drbd.Peer{Name: c.peer.n.name, Connection: "WFConnection", Role: "Unknown"}
 	remote := drbd.PeerVolume{Replication: "Off", Disk: c.peerDisk}
+	if c.standAlone {
+		peer.Connection = drbd.StandAlone
+	}
 	if c.connected {
 		peer.Connection = "Connected"
 		peer.Role = c.peer.role()
@@ -96,6 +100,7 @@ func (c *volumeCopy) report() {
 	a.sampled = a.sample
 	if _, r, found := drbd.GroupOf(c.n.activeConfig(), c.v.name); found {
 		state := protocol.CopyState(c.status().CopyState(c.observeContact()))
+		state.Blank = c.standAlone && c.disk == diskInconsistent && c.data.isEmpty() && c.untracked.isEmpty()
 		a.pending = &protocol.CopyReported{Storage: r.StorageName(), CopyState: state, Sample: a.sample}
 		a.dueAt = now + a.latency
 	}
@@ -126,6 +131,26 @@ func (c *volumeCopy) keep() {
 		c.diskHasFailed = true
 	case isManaged && newest == c.peer.n.name && s.MayBeOutdated() && !c.diskHangs():
 		c.disk = diskOutdated
+	}
+}
+
+// permitConnection connects, disconnects or discards the node's copy of some storage.
+func (n *node) permitConnection(e protocol.PermitConnection) {
+	for _, c := range n.copies {
+		if _, r, found := drbd.GroupOf(n.activeConfig(), c.v.name); !found || r.StorageName() != e.Storage {
+			continue
+		}
+		if e.Connection == replication.ConnectionUndecided {
+			continue
+		}
+		c.standAlone = e.Connection != replication.ConnectionAllowed
+		if c.standAlone && c.connected {
+			c.disconnect()
+		}
+		if e.Connection == replication.ConnectionAfterDiscard && !c.primary {
+			n.w.tracef("%s discards its copy of %s", n.name, c.v.name)
+			c.discard()
+		}
 	}
 }
 

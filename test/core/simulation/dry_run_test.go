@@ -66,15 +66,13 @@ func drawCommand(w *World, random *rand.Rand) api.Request {
 // prediction was wrong, or "".
 func predictAndRequest(w *World, before api.Status, req api.Request) (changes int, wrong string) {
 	at := w.byName[before.Coordinator]
-	asked := w.request(at, api.DryRunOf(req))
-	w.Run(time.Millisecond)
-	if req.Verb == api.RequestReady || req.Verb == api.RequestManage {
-		// These dry runs first ask all nodes, because a daemon that has just stopped does not count as silent yet.
-		for deadline := w.now + 3*time.Second; !asked.answered && w.now < deadline; {
-			w.Run(10 * time.Millisecond)
-		}
+	asked, ok := askDryRun(w, at, req)
+	if !ok {
+		// The log also gets the nodes' marks, once a minute. A dry run that writes to the log would do so again.
+		w.Run(5 * time.Second)
+		asked, ok = askDryRun(w, at, req)
 	}
-	if s := w.quorateStatus(); s == nil || !asked.answered || s.Index != before.Index {
+	if !ok {
 		return 0, "the dry run was not answered in time, or has changed the cluster state"
 	}
 	given := w.request(at, req)
@@ -152,4 +150,19 @@ func firstGrants(w *World, before api.Status, req api.Request) map[string]string
 		}
 	}
 	return grants
+}
+
+// askDryRun asks for the dry run of a request. ok is false unless it is answered in time, with an unchanged log.
+func askDryRun(w *World, at *node, req api.Request) (asked *issuedRequest, ok bool) {
+	index := w.quorateStatus().Index
+	asked = w.request(at, api.DryRunOf(req))
+	w.Run(time.Millisecond)
+	if req.Verb == api.RequestReady || req.Verb == api.RequestManage {
+		// These dry runs first ask all nodes, because a daemon that has just stopped does not count as silent yet.
+		for deadline := w.now + 3*time.Second; !asked.answered && w.now < deadline; {
+			w.Run(10 * time.Millisecond)
+		}
+	}
+	after := w.quorateStatus()
+	return asked, after != nil && asked.answered && after.Index == index
 }

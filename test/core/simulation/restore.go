@@ -20,6 +20,7 @@ type replicaImage struct {
 	data                 writeSet
 	disk, peerDisk       string
 	blank, diskHasFailed bool
+	primary              bool
 }
 
 // backUpMachine makes a backup of the store and of all other disks.
@@ -29,7 +30,7 @@ func (n *node) backUpMachine() error {
 	}
 	image := &machineImage{file: n.file, fileBase: n.fileBase, replicas: map[*volumeCopy]*replicaImage{}, servers: map[*server]history{}}
 	for _, c := range n.copies {
-		replica := &replicaImage{disk: c.disk, peerDisk: c.peerDisk, blank: c.blank, diskHasFailed: c.diskHasFailed}
+		replica := &replicaImage{disk: c.disk, peerDisk: c.peerDisk, blank: c.blank, diskHasFailed: c.diskHasFailed, primary: c.primary}
 		replica.data.copyFrom(&c.data)
 		image.replicas[c] = replica
 	}
@@ -71,12 +72,15 @@ func (n *node) restoreMachine() error {
 	n.file = image.file
 	n.fileBase = image.fileBase
 	for c, replica := range image.replicas {
+		c.untracked.addAll(&c.data)
+		c.untracked.removeAll(&replica.data)
+		c.wasPrimary = replica.primary
 		c.data.copyFrom(&replica.data)
 		c.disk = replica.disk
 		c.peerDisk = replica.peerDisk
 		c.blank = replica.blank
 		c.diskHasFailed = replica.diskHasFailed
-		c.attach()
+		c.powerOff() // a backup of a running machine looks like a power cut
 	}
 	for s, history := range image.servers {
 		s.history = slices.Clone(history)

@@ -196,12 +196,13 @@ func (n agents) SetLifetime(group string, kind protocol.Lifetime) {
 	n.inbox.Put(protocol.LifetimeSet{Group: group, Lifetime: kind})
 }
 
-func (agents) Cancel(uint64)                    {}
-func (agents) Kill(string, []config.Resource)   {}
-func (agents) SetGrace(time.Duration)           {}
-func (agents) SampleCopies(int64)               {}
-func (agents) WatchClaims(protocol.WatchClaims) {}
-func (agents) Announce(string)                  {}
+func (agents) Cancel(uint64)                                   {}
+func (agents) Kill(string, []config.Resource)                  {}
+func (agents) SetGrace(time.Duration)                          {}
+func (agents) SampleCopies(int64)                              {}
+func (agents) PermitConnection(string, replication.Connection) {}
+func (agents) WatchClaims(protocol.WatchClaims)                {}
+func (agents) Announce(string)                                 {}
 
 type noDatabases struct{}
 

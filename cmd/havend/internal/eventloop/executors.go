@@ -56,6 +56,7 @@ type Resources interface {
 	SetLifetime(group string, kind protocol.Lifetime)
 	SetGrace(time.Duration)
 	SampleCopies(number int64)
+	PermitConnection(storage string, connection replication.Connection)
 	WatchClaims(protocol.WatchClaims)
 	Announce(group string)
 }
@@ -163,6 +164,8 @@ func (l *Loop) execute(effect protocol.Effect) {
 		x.QueueHook(effect)
 	case protocol.SampleCopies:
 		x.Resources.SampleCopies(e.Number)
+	case protocol.PermitConnection:
+		x.Resources.PermitConnection(e.Storage, e.Connection)
 	case protocol.WatchClaims:
 		x.Resources.WatchClaims(e)
 	case protocol.Announce:

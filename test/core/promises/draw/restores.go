@@ -2,12 +2,9 @@ package draw
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
-
-// restoresReplicas says whether a machine with a replica of DRBD or of a database is restored as a whole too. Haven does
-// not protect the newer data from such a replica yet, so these seeds would break promise 2.
-const restoresReplicas = false
 
 // restores draws a backup, faults and requests that make it outdated, its restore, and faults that test the restored node.
 func (d *generator) restores() {
@@ -45,15 +42,18 @@ func (d *generator) restoreState(n string) {
 	d.then("putback %s state %s", n, d.duration())
 }
 
-// restoreMachine restores all disks of a machine. The administrator may then empty the cluster state, as the manual says.
+// restoreMachine restores all disks of a machine. The administrator may then empty the cluster state. With three members,
+// the restore may also follow a blackout, after which the restored machine boots first.
 func (d *generator) restoreMachine(n string) {
-	if d.hasReplica(n) && !restoresReplicas {
-		d.restoreState(n)
-		return
-	}
 	d.backUp(n)
 	d.flush()
-	d.then("putback %s %s %s", n, pick(d, "machine", "machine", "emptied"), d.duration())
+	ways := []string{"machine", "machine", "emptied"}
+	// Such a replica forgets in a blackout what it has not applied, so it needs --force if its primary's data is gone.
+	hasVolatileReplica := slices.ContainsFunc(d.groups, func(g group) bool { return strings.Contains(g.options, "volatile") })
+	if len(d.nodes()) > 2 && !hasVolatileReplica {
+		ways = append(ways, "blackout", "blackout")
+	}
+	d.then("putback %s %s %s", n, pick(d, ways...), d.duration())
 }
 
 // restoreDuringFaults does not wait for a healthy cluster. It is enough that the other members know what the node loses.
@@ -75,13 +75,6 @@ func (d *generator) revertMemory(n string) {
 	}
 	d.flush()
 	d.then("putback %s memory", n)
-}
-
-// hasReplica reports whether a machine has a replica of a DRBD volume or of a database.
-func (d *generator) hasReplica(n string) bool {
-	return slices.ContainsFunc(d.groups, func(g group) bool {
-		return g.database && slices.Contains(d.workers, n) || g.volume != "" && slices.Contains(two, n)
-	})
 }
 
 // clones draws a copy of a machine that boots in the cluster's network, beside its original or in place of it.
