@@ -118,6 +118,8 @@ type Call struct {
 	AcceptsLoss bool
 	// MayUsePeer is true if a Start may serve the data of the connected peer; see CopyState.ThroughPeer.
 	MayUsePeer bool
+	// Permit says whether the copy of a Replicated agent's resource may be connected.
+	Permit Permit
 	// Restart is true if a Start on this node is expected right after this Stop, so an address
 	// keeps its connections.
 	Restart bool

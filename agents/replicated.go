@@ -38,7 +38,32 @@ type KeptCopy struct {
 	// Newest is the node that alone has the newest data. It is empty if the cluster only assumes that, or has no quorum.
 	Newest string
 	Frozen bool // the group is unmanaged or in maintenance
+	Permit Permit
 	Log    *slog.Logger
+}
+
+// Connection says whether a copy may be connected to the other copy. The values equal those of replication.Connection,
+// which says what an agent has to do.
+type Connection string
+
+// The decisions about a connection.
+const (
+	ConnectionUndecided    Connection = ""
+	ConnectionAllowed      Connection = "allowed"
+	ConnectionForbidden    Connection = "forbidden"
+	ConnectionAfterDiscard Connection = "after-discard"
+)
+
+// Permit returns the cluster's present decision about the connection of a copy. It is a function because the decision may
+// change during a call. It is safe for concurrent use, and nil outside a cluster.
+type Permit func() Connection
+
+// Connection returns the decision. Outside a cluster, every connection is allowed.
+func (p Permit) Connection() Connection {
+	if p == nil {
+		return ConnectionAllowed
+	}
+	return p()
 }
 
 // RankUnknown is the Rank of a copy whose state cannot be read. This rank is worse than that of any other copy.
@@ -67,7 +92,7 @@ type CopyState struct {
 	// PeerUpToDate is true if another node was just seen to have all of this node's data. False means unknown.
 	PeerUpToDate bool `json:"peer_up_to_date,omitempty"`
 	// Blank is true if this node's copy has been discarded, so that the next connection resyncs every block to it. False
-	// means unknown. A node without any copy is blank only under replication.ConnectionAfterDiscard.
+	// means unknown. A node without any copy is blank only under ConnectionAfterDiscard.
 	Blank bool `json:"blank,omitempty"`
 	// Latency is the mean time that the copy's disk has needed for a request, in the last 30 s. It is 0 unless all copies
 	// have received the same writes during that time, and no other work such as a resync.

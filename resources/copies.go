@@ -103,9 +103,22 @@ func (m *Manager) SampleCopies(number int64) {
 	wakeUp(m.sampleNow)
 }
 
-// PermitConnection says whether this node's copy of some storage may be connected to the other copy.
+// PermitConnection says whether this node's copy of some storage may be connected to the other copy. The agent
+// acts on that at once.
 func (m *Manager) PermitConnection(storage string, connection replication.Connection) {
 	m.connections.Store(storage, connection)
+	m.standbys.wake()
+	wakeUp(m.sampleNow)
+	wakeUp(m.keepNow)
+}
+
+// permitOf returns the Permit for a call about a resource.
+func (m *Manager) permitOf(r config.Resource) agents.Permit {
+	return func() agents.Connection {
+		stored, _ := m.connections.Load(r.StorageName())
+		connection, _ := stored.(replication.Connection)
+		return agents.Connection(connection)
+	}
 }
 
 // replicatedGroups returns the groups that this node may run, reduced to their replicated resources.
@@ -136,7 +149,7 @@ func (m *Manager) copyState(ctx context.Context, group string, r config.Resource
 	defer cancel()
 	// These programs belong to no operation, so their children are killed when they exit.
 	runner := transientRunner{Programs{Purpose: "copy-state"}}
-	return a.CopyState(ctx, &agents.Call{Group: group, Resource: r, Runner: runner, Log: m.options.Log}), true
+	return a.CopyState(ctx, &agents.Call{Group: group, Resource: r, Permit: m.permitOf(r), Runner: runner, Log: m.options.Log}), true
 }
 
 // transientRunner runs programs that must leave no processes behind.

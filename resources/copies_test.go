@@ -9,7 +9,9 @@ import (
 
 	"haven/agents"
 	"haven/cluster/protocol"
+	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/process"
 )
 
 // fakeReplicated is an agent that can rate a copy.
@@ -82,6 +84,60 @@ func TestReportCopies(t *testing.T) {
 			t.Errorf("asked %d times: %q", len(j.asked), j.asked)
 		}
 	})
+}
+
+// permitKeeper reports each decision that KeepCopies sees.
+type permitKeeper struct {
+	fakeReplicated
+	seen chan agents.Connection
+}
+
+func (k *permitKeeper) KeepCopies(_ context.Context, _ process.Runner, copies []*agents.KeptCopy) error {
+	k.seen <- copies[0].Permit.Connection()
+	return nil
+}
+
+func (*permitKeeper) ReleaseCopies(context.Context, process.Runner, []config.Resource) error {
+	return nil
+}
+
+// A boot must not wait for the next round of a loop.
+func TestPermitConnectionActsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keeper := &permitKeeper{seen: make(chan agents.Connection, 8)}
+		m := &Manager{sampleNow: make(chan struct{}, 1), keepNow: make(chan struct{}, 1), standbys: newStandbys(), options: Options{
+			Node: "n1", Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{keeper}}), Deliver: func(protocol.Event) {},
+		}}
+		disk := config.Resource{Name: "drbddisk", Agent: "drbddisk", Replicated: true}
+		v := newFakeView()
+		v.groups(config.Group{Name: "nfs", Nodes: []string{"n1"}, Resources: []config.Resource{disk}})
+		sampled := make(chan struct{}, 1)
+		go m.reportCopies(t.Context(), v, sampled)
+		go m.keepCopies(t.Context(), v, sampled)
+
+		before, began := <-keeper.seen, time.Now()
+		m.PermitConnection(disk.StorageName(), replication.ConnectionAllowed)
+		after := <-keeper.seen
+		if before != agents.ConnectionUndecided || after != agents.ConnectionAllowed || time.Since(began) > 0 {
+			t.Errorf("the keeper saw %q, and after %v %q", before, time.Since(began), after)
+		}
+		if len(m.standbys.idle) == 0 {
+			t.Error("the standby loop was not woken")
+		}
+	})
+}
+
+func TestAgentsKnowEveryConnection(t *testing.T) {
+	for ofCore, ofAgents := range map[replication.Connection]agents.Connection{
+		replication.ConnectionUndecided:    agents.ConnectionUndecided,
+		replication.ConnectionAllowed:      agents.ConnectionAllowed,
+		replication.ConnectionForbidden:    agents.ConnectionForbidden,
+		replication.ConnectionAfterDiscard: agents.ConnectionAfterDiscard,
+	} {
+		if string(ofCore) != string(ofAgents) {
+			t.Errorf("the core says %q, and the agents expect %q", ofCore, ofAgents)
+		}
+	}
 }
 
 // A request is answered at once, and only by what was asked after it.

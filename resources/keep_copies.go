@@ -7,7 +7,6 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/internal/process"
 )
 
 const (
@@ -40,7 +39,11 @@ func (m *Manager) keepCopies(ctx context.Context, v View, sampled <-chan struct{
 				m.options.Log.Warn("cannot protect this node's replicated data", "agent", name, "error", err)
 			}
 		}
-		_ = process.Pause(ctx, keepPause) // the loop ends with the context
+		select {
+		case <-time.After(keepPause):
+		case <-m.keepNow:
+		case <-ctx.Done():
+		}
 	}
 
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), keepTimeout)
@@ -90,7 +93,7 @@ func (m *Manager) keptCopies(v View, keeper agents.CopyKeeper) (all []*agents.Ke
 			all = append(all, &agents.KeptCopy{
 				Resource: r, Cluster: c, Definition: &g, Node: node, Log: m.options.Log,
 				Peers:  slices.DeleteFunc(slices.Clone(g.Nodes), func(n string) bool { return n == node }),
-				Newest: v.NewestCopy(g.Name, r.Name), Frozen: v.Frozen(g.Name),
+				Newest: v.NewestCopy(g.Name, r.Name), Frozen: v.Frozen(g.Name), Permit: m.permitOf(r),
 			})
 		}
 	}

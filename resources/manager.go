@@ -83,7 +83,8 @@ type Manager struct {
 	sample    atomic.Int64  // see SampleCopies
 	sampleNow chan struct{} // signals a new sample number
 
-	connections sync.Map // replication.Connection by storage name; see PermitConnection
+	connections sync.Map      // replication.Connection by storage name; see PermitConnection
+	keepNow     chan struct{} // signals a change of connections
 
 	mu            sync.Mutex
 	networkWatch  networkWatch
@@ -122,6 +123,7 @@ func New(o Options) *Manager {
 		shortages:       shortages{began: make(chan struct{}, 1), tries: map[string]int{}},
 		inspectRequests: make(chan string, inspectQueueLength),
 		sampleNow:       make(chan struct{}, 1),
+		keepNow:         make(chan struct{}, 1),
 		networkWatch: networkWatch{
 			pending: make(chan struct{}, 1),
 			watched: map[agents.Expiring]bool{},

@@ -38,7 +38,7 @@ func (m *Manager) operate(
 		Uncontested: op.Uncontested, Grant: op.Grant, Origin: op.Origin, Restart: op.Restart, Urgent: op.Urgent,
 		Purpose: purposeOf(op), MayRestart: op.MayRestart, Cleaned: op.Cleaned,
 		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
-		AcceptsLoss: op.AcceptsLoss, MayUsePeer: op.MayUsePeer,
+		AcceptsLoss: op.AcceptsLoss, MayUsePeer: op.MayUsePeer, Permit: m.permitOf(op.Resource),
 		Progress: func(text string) { m.options.Deliver(protocol.Progressed{ID: op.ID, Text: text}) },
 	}
 	found, err := m.findAgent(ctx, op)

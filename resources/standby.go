@@ -169,7 +169,10 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 		return false, nil
 	}
 
-	call := &agents.Call{Group: s.Group, Resource: s.Resource, Runner: transientRunner{Programs{Purpose: "standby"}}, Log: m.options.Log}
+	call := &agents.Call{
+		Group: s.Group, Resource: s.Resource, Permit: m.permitOf(s.Resource),
+		Runner: transientRunner{Programs{Purpose: "standby"}}, Log: m.options.Log,
+	}
 	ctx, leave := m.standbys.enter(ctx, call.Key(), permits)
 	if ctx == nil {
 		return false, nil

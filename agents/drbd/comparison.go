@@ -83,12 +83,12 @@ func (c *comparisons) get(resource string) (entry comparison, isKept bool) {
 	return comparison{}, false
 }
 
-// forgetOthers undoes observe for the resources that are not among the copies. It leaves the markers that this daemon has
-// never observed, which may be those of another daemon on this machine.
+// forgetOthers undoes observe for the resources that are not among the copies, and ends their Hold, which nobody would
+// lift. It leaves the markers that this daemon has never observed, which may be those of another daemon on this machine.
 func (c *comparisons) forgetOthers(k *Kernel, copies []*agents.KeptCopy) error {
 	var errs []error
 	for _, resource := range c.dropOthers(copies) {
-		errs = append(errs, k.comparisonMarker(resource).Remove())
+		errs = append(errs, k.comparisonMarker(resource).Remove(), k.holdMarker(resource).Remove())
 	}
 	return errors.Join(errs...)
 }

@@ -22,7 +22,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	}
 	k := a.kernel(c)
 	if _, err := k.findProgram("drbdadm"); err != nil {
-		return agents.CopyState{Unfit: err.Error()}
+		return agents.CopyState{Unfit: err.Error(), Blank: k.isBlank(ctx, c, nil)}
 	}
 	wasComingUp := a.comingUp.Load() > 0
 	all, err := k.Status(ctx, d.names...)
@@ -70,6 +70,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		detail = append(detail, name+s.Detail+splitBrainSuffix(k, &all[i]))
 	}
 	a.keeper.samples.Store(c.Resource.StorageName(), all)
+	out.Blank = k.isBlank(ctx, c, all)
 	out.Unfit = strings.Join(unfit, "; ")
 	out.Stale = out.Unfit != "" && allStale
 	out.ThroughPeer = out.Unfit != "" && allReachPeer

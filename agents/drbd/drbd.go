@@ -2,8 +2,8 @@
 // the drbddisk script under Heartbeat. On the other nodes it keeps the resource up as Secondary.
 //
 // It runs drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status (9, drbdsetup(8)).
-// All state comes from the kernel, except for that in contacts.go, comparison.go, load.go, helper.go and stale.go. The
-// package also serves the command line: it formats the status, and provides DRBD's configuration.
+// All state comes from the kernel, except for that in contacts.go, comparison.go, connection.go, load.go, helper.go and
+// stale.go. The package also serves the command line: it formats the status, and provides DRBD's configuration.
 package drbd
 
 import (
@@ -266,7 +266,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		state, text := s.Health()
 		if s.Primary() {
 			text += splitBrainSuffix(k, &s)
-			if err := k.keepUp(ctx, c.Log, &s); err != nil {
+			if err := k.keepUp(ctx, c.Log, &s, c.Permit); err != nil {
 				c.Log.Warn("cannot reconnect DRBD to its peer", "group", c.Group, "resource", s.Resource, "error", err)
 			}
 			primaries = append(primaries, s.Resource)

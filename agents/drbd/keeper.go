@@ -28,7 +28,7 @@ type keeper struct {
 }
 
 // KeepCopies supplies the fencing policy and its handler where a file lacks them, and withdraws them from all other
-// resources. It also records on this node that a copy lacks writes.
+// resources. It also records on this node that a copy lacks writes, and follows the permit to connect.
 func (a *Agent) KeepCopies(ctx context.Context, runner process.Runner, copies []*agents.KeptCopy) error {
 	k := &Kernel{Runner: runner, Root: a.Root}
 	var errs []error
@@ -45,6 +45,7 @@ func (a *Agent) KeepCopies(ctx context.Context, runner process.Runner, copies []
 	// This comes last, because it waits for a disk that may hang.
 	for _, kept := range copies {
 		for _, s := range a.keeper.sample(kept) {
+			errs = append(errs, k.followPermit(ctx, kept, &s))
 			if slices.Contains(kept.Peers, kept.Newest) && !kept.Frozen && s.MayBeOutdated() {
 				errs = append(errs, k.outdate(ctx, kept.Log, s.Resource))
 			}

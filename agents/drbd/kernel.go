@@ -156,6 +156,7 @@ func (k *Kernel) Status(ctx context.Context, names ...string) ([]Status, error) 
 	all, err := k.kernelStatus(ctx, names)
 	for i := range all {
 		all[i].DiskHasFailed = k.hasFailureMarker(all[i].Resource)
+		all[i].Hold = k.readHold(all[i].Resource)
 	}
 	return all, err
 }
@@ -254,11 +255,7 @@ func (k *Kernel) statusV9(ctx context.Context, version string, names []string) (
 // Up brings a resource up as configured, loading the module if needed. If drbdadm up times out or finds the resource
 // partly up, drbdadm adjust completes the work.
 func (k *Kernel) Up(ctx context.Context, name string) error {
-	if version, _, _ := k.version(); version == "" {
-		// drbdadm needs the module to choose between the syntax of DRBD 8 and 9. drbdadm itself reports a missing
-		// module.
-		_, _ = k.run(ctx, false, "modprobe", "drbd")
-	}
+	k.loadModule(ctx)
 	_, err := k.run(ctx, false, "drbdadm", "up", name)
 	if err == nil || ctx.Err() != nil {
 		return err
@@ -267,6 +264,17 @@ func (k *Kernel) Up(ctx context.Context, name string) error {
 		return err
 	}
 	return nil
+}
+
+// loadModule returns the version of the kernel module, which it loads if necessary. drbdadm needs the module to choose
+// between the syntax of DRBD 8 and 9, and itself reports a missing module.
+func (k *Kernel) loadModule(ctx context.Context) (version string) {
+	version, _, _ = k.version()
+	if version == "" {
+		_, _ = k.run(ctx, false, "modprobe", "drbd")
+		version, _, _ = k.version()
+	}
+	return version
 }
 
 // changeState makes one attempt at "primary", "secondary" or "outdate". It uses drbdsetup, which is faster than drbdadm

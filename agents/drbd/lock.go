@@ -31,6 +31,25 @@ func (k *Kernel) Lock(ctx context.Context, resource string) (unlock func(), err 
 	return unlock, errors.Join(err, waitErr)
 }
 
+// whileLocked calls do with the resource's lock, and with its present status, because the previous holder of the lock may
+// have changed the resource. It does nothing while somebody else has the lock.
+func (k *Kernel) whileLocked(ctx context.Context, resource string, do func(*Status) error) error {
+	unlock, err := k.tryLock(resource)
+	if errors.Is(err, errLocked) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	current, err := k.Status(ctx, resource)
+	if err != nil {
+		return err
+	}
+	return do(&current[0])
+}
+
 // tryLock is like Lock, but fails with errLocked instead of waiting.
 func (k *Kernel) tryLock(resource string) (unlock func(), err error) {
 	if !isValidName(resource) {

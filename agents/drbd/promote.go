@@ -3,7 +3,6 @@ package drbd
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -74,7 +73,7 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 		return PromoteNever, resync
 	}
 
-	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != StandAlone })
+	mayConnect := s.expectsConnection()
 	mayBeStale := !contacted && !s.anyConnected()
 	if mayBeStale && mayConnect && elapsed < connectWait {
 		return PromoteLater, problem.Problem{Headline: fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())}
@@ -187,7 +186,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 	k := a.kernel(c)
 	connectWait = min(connectWait, process.Remaining(ctx)/2) // leave half of a short timeout for the promotion
 	a.contacts.observe(&s)
-	if err := k.keepUp(ctx, c.Log, &s); err != nil {
+	if err := k.keepUp(ctx, c.Log, &s, c.Permit); err != nil {
 		if !s.Configured {
 			return err
 		}

@@ -18,6 +18,9 @@ func (k *Kernel) splitBrainProblem(s *Status) (problem.Problem, bool) {
 		if !disconnected {
 			continue
 		}
+		if s.Hold != NoHold {
+			return s.holdProblem(), true
+		}
 		cause := k.history(s).cause
 		if cause == causeSplitBrain {
 			return problem.Problem{
@@ -44,6 +47,22 @@ func (k *Kernel) splitBrainProblem(s *Status) (problem.Problem, bool) {
 		}
 	}
 	return problem.Problem{}, false
+}
+
+// holdProblem explains why Haven keeps a resource disconnected.
+func (s *Status) holdProblem() problem.Problem {
+	if s.Hold == HoldUntilJoin {
+		return problem.Problem{
+			Code:     codeStandAlone,
+			Headline: "Haven connects DRBD as soon as this node has joined the cluster",
+			Fix:      "if this persists, see: haven status",
+		}
+	}
+	return problem.Problem{
+		Code:     codeStandAlone,
+		Headline: "Haven keeps DRBD disconnected, because a node was restored from a backup",
+		Fix:      "unless haven status says that Haven does it, overwrite the replica that you do not need: " + s.resyncCommand(""),
+	}
 }
 
 // splitBrainSuffix formats splitBrainProblem as a suffix for a reason.

@@ -2,7 +2,6 @@ package drbd
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -95,26 +94,14 @@ func (s *Status) MayBeOutdated() bool {
 
 // outdate marks this node's copy as Outdated in DRBD's metadata. After a split brain, the operator decides which copy is.
 func (k *Kernel) outdate(ctx context.Context, log *slog.Logger, resource string) error {
-	unlock, err := k.tryLock(resource)
-	if errors.Is(err, errLocked) {
+	return k.whileLocked(ctx, resource, func(s *Status) error {
+		if !s.MayBeOutdated() || k.history(s).cause == causeSplitBrain {
+			return nil
+		}
+		if err := k.changeState(ctx, s, "outdate"); err != nil {
+			return err
+		}
+		log.Info("marked this node's replica as Outdated, because only the peer has the newest data", "resource", resource)
 		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer unlock()
-
-	current, err := k.Status(ctx, resource)
-	if err != nil {
-		return err
-	}
-	s := &current[0]
-	if !s.MayBeOutdated() || k.history(s).cause == causeSplitBrain {
-		return nil
-	}
-	if err := k.changeState(ctx, s, "outdate"); err != nil {
-		return err
-	}
-	log.Info("marked this node's replica as Outdated, because only the peer has the newest data", "resource", resource)
-	return nil
+	})
 }

@@ -1,6 +1,7 @@
 package drbd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -23,7 +24,8 @@ var _ agents.Standby = (*Agent)(nil)
 // HasStandby returns true: a Secondary must stay connected too.
 func (*Agent) HasStandby(config.Resource) bool { return true }
 
-// Standby keeps this node's copy up, attached and connected, so that the copy receives the Primary's writes.
+// Standby keeps this node's copy up, attached and connected, so that the copy receives the Primary's writes. It also
+// discards a restored copy.
 func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	d, err := parseDefinition(c.Resource)
 	if err != nil {
@@ -43,12 +45,16 @@ func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, cancel) })
 	defer stop()
 	var errs []error
+	mustDiscard := c.Permit.Connection() == agents.ConnectionAfterDiscard
 	for i := range all {
-		if !all[i].Configured {
+		if !all[i].Configured || mustDiscard {
 			a.comingUp.Add(1)
 			defer a.comingUp.Add(-1)
 		}
-		errs = append(errs, k.keepUp(graceful, c.Log, &all[i]))
+		errs = append(errs, k.keepUp(graceful, c.Log, &all[i], c.Permit))
+		if mustDiscard {
+			errs = append(errs, k.discardRestored(graceful, c, all[i].Resource))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -56,39 +62,65 @@ func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 // Retire does nothing.
 func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
 
-// keepUp repairs a resource that is down, Diskless or StandAlone, unless a command has locked it.
-func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status) error {
-	if s.diskState() != Diskless && !s.isStandAlone() {
+// keepUp repairs a resource that is down, Diskless or StandAlone, as far as the permit allows, and disconnects one that
+// must not be connected. It does nothing while a command has locked the resource.
+func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status, permit agents.Permit) error {
+	if s.diskState() != Diskless && !s.isStandAlone() && !s.contradicts(permit.Connection()) {
 		return nil
 	}
-	unlock, err := k.tryLock(s.Resource)
-	if errors.Is(err, errLocked) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer unlock()
+	return k.whileLocked(ctx, s.Resource, func(s *Status) error {
+		connection := permit.Connection()
+		isAllowed := connection == agents.ConnectionAllowed
+		var err error
+		switch {
+		case isMismatch(connection):
+			err = k.keepApart(ctx, log, s)
+		case isAllowed && s.mayConnect():
+			err = k.setHold(s, NoHold)
+		}
+		if err != nil {
+			return err
+		}
 
-	current, err := k.Status(ctx, s.Resource) // the previous holder of the lock may have changed the resource
-	if err != nil {
-		return err
-	}
-	s = &current[0]
-	command, reason := s.repair(k.history(s), func(s *Status) bool { return k.hasAddress(ctx, s) })
-	switch command {
-	case "":
+		command, reason := s.repair(k.history(s), func(s *Status) bool { return k.hasAddress(ctx, s) })
+		switch {
+		case command == "" && isAllowed:
+			return k.setHold(s, NoHold)
+		case command == "", command == "connect" && !isAllowed:
+			return nil
+		case isAllowed:
+			err = k.runRepair(ctx, s, command)
+		default:
+			command = "attach"
+			err = k.upAndHold(ctx, s)
+		}
+		if err != nil {
+			return diag.Errorf("%s %s: %w; see haven drbd status", s.Resource, diag.Own(reason), err)
+		}
+		log.Info("ran drbdadm "+command, "resource", s.Resource, "reason", "it "+reason)
 		return nil
-	case "up":
+	})
+}
+
+// runRepair runs a command that repair has returned. Each of them connects the resource.
+func (k *Kernel) runRepair(ctx context.Context, s *Status, command string) (err error) {
+	if command == "up" {
 		err = k.Up(ctx, s.Resource)
-	default:
+	} else {
 		_, err = k.run(ctx, false, "drbdadm", command, s.Resource)
 	}
 	if err != nil {
-		return diag.Errorf("%s %s: %w; see haven drbd status", s.Resource, diag.Own(reason), err)
+		return err
 	}
-	log.Info("ran drbdadm "+command, "resource", s.Resource, "reason", "it "+reason)
-	return nil
+	return k.setHold(s, NoHold)
+}
+
+// upAndHold attaches a resource that may not connect yet. The cluster then knows the state of its disk before a grant.
+func (k *Kernel) upAndHold(ctx context.Context, s *Status) error {
+	if err := k.setHold(s, cmp.Or(s.Hold, HoldUntilJoin)); err != nil {
+		return err
+	}
+	return k.UpUnconnected(ctx, s.Resource)
 }
 
 // repair returns the drbdadm command that the resource needs, if any, and why. A failed disk would fail again,
@@ -99,12 +131,14 @@ func (s *Status) repair(h history, hasAddress func(*Status) bool) (command, reas
 		return "", ""
 	case !s.Configured:
 		return "up", "was down"
-	case h.cause == causeSplitBrain:
+	case h.cause == causeSplitBrain && s.Hold == NoHold:
 		return "", ""
 	case s.diskState() == Diskless && h.neverDetached && !h.diskFailed && !s.Primary():
 		return "adjust", "came up without its disk" // unlike attach, adjust skips the volumes that have a disk
 	case !s.isStandAlone():
 		return "", ""
+	case s.Hold != NoHold:
+		return "connect", "had waited for the cluster's permission"
 	case h.cause == causeNeverConnected:
 		return "connect", "came up without a connection"
 	case h.cause == causeRejected:

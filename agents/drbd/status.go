@@ -22,6 +22,8 @@ type Status struct {
 	DiskHasFailed bool `json:"-"`
 	// Uncompared means that DRBD has not compared this copy with the peer's since the resource was added to its group.
 	Uncompared bool `json:"-"`
+	// Hold says why Haven keeps the resource disconnected. It may also be set for a resource that is down.
+	Hold Hold `json:"-"`
 
 	host   string // this node's name in drbd.conf
 	minors []int  // with DRBD 8; also those of a resource that is down

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,6 +39,7 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 	if !slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return r.Agent == "drbddisk" }) {
 		v.checkFilesystems(len(c.Earlier))
 		v.checkUsageCount()
+		v.checkBootUnit()
 	}
 	return v.found
 }
@@ -101,6 +103,15 @@ func (v *verifier) names(r config.Resource) []string {
 func (v *verifier) checkUsageCount() {
 	if findOption(v.conf.global, "usage-count") == "yes" {
 		v.warn("usage-count", "usage-count yes: drbdadm reports to a server on the internet, and may wait for it: set usage-count no in global { }")
+	}
+}
+
+// checkBootUnit warns if DRBD connects without the cluster's permission.
+func (v *verifier) checkBootUnit() {
+	links, _ := filepath.Glob(v.kernel.path("/etc/systemd/system/*.wants/drbd.service")) // the pattern is valid
+	if len(links) > 0 {
+		v.warn("drbd.service", "drbd.service is enabled, so DRBD connects a machine that was restored from a backup before Haven "+
+			"can notice the restore, and may overwrite newer data: run systemctl disable drbd.service")
 	}
 }
 

@@ -63,6 +63,7 @@ const (
 	format         Action = "format"
 	finishFormat   Action = "finish-format"
 	discardChanges Action = "discard"
+	discardCopy    Action = "discard-copy"
 	invalidate     Action = "invalidate"
 	resize         Action = "resize"
 	growFilesystem Action = "grow-filesystem"
@@ -80,6 +81,7 @@ var descriptions = map[Action]string{
 	format:         "initializing the volume",
 	finishFormat:   "finishing the initialization",
 	discardChanges: "discarding the blocks that differ",
+	discardCopy:    "discarding the replica, for a full resync",
 	invalidate:     "starting a full resync",
 	resize:         "resizing the DRBD device",
 	growFilesystem: "growing the file system",

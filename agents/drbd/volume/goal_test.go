@@ -166,6 +166,35 @@ func TestResyncDecides(t *testing.T) {
 	})
 }
 
+func TestResyncAfterARestoreDecides(t *testing.T) {
+	apart := func(change func(n1, n2 *Copy)) func(n1, n2 *Copy) {
+		return func(n1, n2 *Copy) {
+			for _, c := range []*Copy{n1, n2} {
+				c.KeptApart = true
+				c.Device.Connected = false
+				c.Device.StandAlone = true
+			}
+			change(n1, n2)
+		}
+	}
+	unchanged := func(_, _ *Copy) {}
+	goal := resyncOf("n2")
+	goal.Mismatch = true
+	testDecisions(t, goal, servingPair, []decisionTest{
+		{"kept apart", apart(unchanged), "", "confirm n2"},
+		{"confirmed", apart(unchanged), both, "do n2 discard-copy"},
+		{"restored during a resync", apart(func(_, n2 *Copy) { n2.Device.State = drbd.Inconsistent }), both, "do n2 discard-copy"},
+		{"Primary target", apart(func(_, n2 *Copy) { n2.Device.Primary = true }), both, "n2 is Primary"},
+		{"blank", apart(func(_, n2 *Copy) { n2.Device.Blank = true }), both, "wait: waiting for the cluster"},
+		{"new disk", apart(newDisk), "", "do n2 create-metadata"},
+		{"no daemon has joined", func(n1, n2 *Copy) {
+			n1.Device = Device{}
+			n2.Device = Device{}
+		}, both, "wait: waiting for both nodes to join"},
+		{"repaired meanwhile", nil, both, "done"},
+	})
+}
+
 func TestGrowDecides(t *testing.T) {
 	testDecisions(t, Grow{}, servingPair, []decisionTest{
 		{"both enlarged", enlarge, "", "do n1 resize"},

@@ -144,10 +144,15 @@ func (m *system) observeResource(ctx context.Context, r *drbd.ConfResource, c *C
 	c.Formatting, _ = m.formatMarker(r.Name).Exists() // in doubt the volume has data, and is not formatted again
 
 	all, err := m.kernel.Status(ctx, r.Name)
-	if err != nil || !all[0].Configured {
+	if err != nil {
 		return err
 	}
+	c.KeptApart = all[0].Hold == drbd.HoldMismatch
+	if !all[0].Configured {
+		return nil
+	}
 	c.Device = deviceOf(&all[0])
+	c.Device.Blank = c.KeptApart && m.kernel.IsBlank(ctx, &all[0])
 	sectors, err := readNumber(fmt.Sprintf("/sys/block/drbd%d/size", c.File.Minor))
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func (m *system) perform(ctx context.Context, resource string, c *Copy, step Ste
 	case createMetadata:
 		return m.createMetadata(ctx, resource, c)
 	case bringUp:
-		return m.run(ctx, "drbdadm", "adjust", resource)
+		return m.bringUp(ctx, resource, c)
 	case takeDown:
 		return m.run(ctx, "drbdadm", "down", resource)
 	case removeFile:
@@ -53,6 +53,8 @@ func (m *system) perform(ctx context.Context, resource string, c *Copy, step Ste
 		return m.finishFormat(ctx, resource)
 	case discardChanges:
 		return m.runDisconnected(ctx, resource, c, "connect", "--discard-my-data")
+	case discardCopy:
+		return m.discardCopy(ctx, resource)
 	case invalidate:
 		if c.Device.Connected {
 			return m.run(ctx, "drbdadm", "invalidate", resource)
@@ -70,6 +72,25 @@ func (m *system) perform(ctx context.Context, resource string, c *Copy, step Ste
 		}
 	}
 	return fmt.Errorf("this node cannot perform the step %q", step.Action)
+}
+
+// bringUp attaches the resource, and connects it unless the copies must stay apart.
+func (m *system) bringUp(ctx context.Context, resource string, c *Copy) error {
+	switch {
+	case !c.KeptApart:
+		return m.run(ctx, "drbdadm", "adjust", resource)
+	case c.isAttached():
+		return nil
+	}
+	return m.kernel.UpUnconnected(ctx, resource)
+}
+
+func (m *system) discardCopy(ctx context.Context, resource string) error {
+	all, err := m.kernel.Status(ctx, resource)
+	if err != nil {
+		return err
+	}
+	return m.kernel.Discard(ctx, &all[0])
 }
 
 // runDisconnected disconnects the resource, and then runs drbdadm on it.

@@ -15,12 +15,17 @@ type Resync struct {
 	Target  string // the node whose copy is overwritten
 	// Newest is the node that alone has the newest data, by the cluster's record; empty if no such node is recorded.
 	Newest string
+	// Mismatch means that the cluster kept the copies apart after a restore from a backup, when the command began.
+	Mismatch bool
 }
 
 func (g Resync) decide(s *situation) (decision, error) {
 	source, target := s.copies[0], s.copies[1]
 	if source.Node == g.Target {
 		source, target = target, source
+	}
+	if g.awaitsJoin(s, source, target) {
+		return decision{wait: "waiting for both nodes to join the cluster"}, nil
 	}
 	if source.Device.State == "" && source.Disk.Metadata == usedMetadata {
 		return do(source, bringUp), nil // only the kernel can tell the state of the source's data
@@ -41,6 +46,8 @@ func (g Resync) decide(s *situation) (decision, error) {
 	case !target.ownsDisk():
 		return decision{}, fmt.Errorf("%s still uses %s for %s. To replace it while %s is UpToDate, "+
 			"first run on %[1]s: drbdadm detach %[3]s", target.Node, target.File.Disk, phrase.Shell(s.resource), source.Node)
+	case areKeptApart(source, target):
+		return g.discard(s, source, target)
 	case needsOverwrite(s, source, target):
 		return g.overwrite(s, source, target)
 	}
@@ -54,6 +61,22 @@ func (g Resync) decide(s *situation) (decision, error) {
 		}
 	}
 	return reconnect(s, source, target), nil
+}
+
+func areKeptApart(source, target *Copy) bool { return source.KeptApart || target.KeptApart }
+
+// awaitsJoin reports whether the copies have a mismatch of which neither node knows yet, so that bringUp would connect them.
+func (g Resync) awaitsJoin(s *situation, source, target *Copy) bool {
+	mayBeRepaired := len(s.taken) > 0 || target.Device.Connected || target.Disk.Metadata == freshMetadata
+	return g.Mismatch && !areKeptApart(source, target) && !mayBeRepaired
+}
+
+// discard makes the target blank, and waits until the daemons no longer keep the copies apart.
+func (g Resync) discard(s *situation, source, target *Copy) (decision, error) {
+	if target.Device.Blank || s.hasTaken(target, discardCopy) {
+		return decision{wait: "waiting for the cluster to record that the replica on " + target.Node + " is blank"}, nil
+	}
+	return g.overwrite(s, source, target)
 }
 
 // reconnect connects the nodes, and waits until no block differs.
@@ -79,7 +102,8 @@ func reconnect(s *situation, source, target *Copy) decision {
 // needsOverwrite reports whether the target has attached data that DRBD does not replace by itself.
 func needsOverwrite(s *situation, source, target *Copy) bool {
 	switch {
-	case s.hasTaken(target, discardChanges), s.hasTaken(target, invalidate), s.hasTaken(target, createMetadata):
+	case s.hasTaken(target, discardChanges), s.hasTaken(target, invalidate), s.hasTaken(target, createMetadata),
+		s.hasTaken(target, discardCopy):
 		return false
 	case target.Device.Connected: // then only drbdadm verify finds differences
 		isIdle := target.Device.State == drbd.UpToDate && target.Device.Sync == "" && source.Device.Sync == ""
@@ -108,6 +132,8 @@ func (g Resync) overwrite(s *situation, source, target *Copy) (decision, error) 
 	// invalidated. Then neither copy is usable. Only new metadata makes the direction certain.
 	mayReverse := !source.Device.Primary && !target.Host.isVersion8()
 	switch {
+	case areKeptApart(source, target): // DRBD does not know which blocks differ
+		return do(target, discardCopy), nil
 	case !target.Device.Connected && (mayReverse || target.Disk.isUnrelatedTo(&source.Disk)):
 		return do(target, wipe), target.checkDisk(source.Device.Size)
 	case source.Device.Primary:

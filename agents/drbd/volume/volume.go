@@ -35,6 +35,8 @@ type Copy struct {
 	Device Device `json:"device"`
 	// Formatting means that this node has begun to make the file system, and has not finished.
 	Formatting bool `json:"formatting,omitempty"`
+	// KeptApart means that the node's daemon keeps the copy disconnected after a restore; see drbd.HoldMismatch.
+	KeptApart bool `json:"kept_apart,omitempty"`
 }
 
 // Host holds what a resource file needs to know of a machine.
@@ -94,6 +96,8 @@ type Device struct {
 	Connected  bool   `json:"connected,omitempty"`
 	StandAlone bool   `json:"stand_alone,omitempty"`
 	OutOfSync  bool   `json:"out_of_sync,omitempty"`
+	// Blank means that the next connection resyncs every block to this copy. It is set only while the copy is kept apart.
+	Blank bool `json:"blank,omitempty"`
 	// Sync is the progress of a resync or verification; empty if none is running.
 	Sync string `json:"sync,omitempty"`
 	// Mount is a mount point of the device, and Filesystem its type.

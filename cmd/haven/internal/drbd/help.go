@@ -55,7 +55,8 @@ the inode tables of ext4 in the background, after the first mount.`
 const resyncHelp = `Overwrites the data on NODE with the data of its peer. Use this command after
 you have replaced a disk or a host, to recover from a split brain, or to repair
 the blocks that "drbdadm verify" has found out of sync. It does not change a
-healthy replica. You can run it on any node.
+healthy replica. You can run it on any node. If Haven keeps the replicas apart
+after a restore from a backup, the command copies every block.
 
 Add DEVICE if the new disk has a different path. A new disk needs a resource
 with one volume and internal metadata. A new host gets the resource file from

@@ -61,7 +61,7 @@ func (s *session) resync(ctx context.Context, word string) error {
 			s.command.Resource, target, strings.Join(nodes, " and "))
 	}
 	s.command.Disks[target] = disk
-	result, err := s.run(ctx, nodes, volume.Resync{Cluster: &s.cluster, Target: target, Newest: s.newestCopy()})
+	result, err := s.run(ctx, nodes, s.resyncGoal(target))
 	if err != nil {
 		return err
 	}
@@ -91,9 +91,12 @@ func awaitMovable(ctx context.Context, client *control.Client, group, resource s
 	return err == nil
 }
 
-// newestCopy returns the node that alone has the resource's newest data, or "".
-func (s *session) newestCopy() string {
+// resyncGoal returns the goal of overwriting a node's copy, with what the cluster has recorded about the resource.
+func (s *session) resyncGoal(target string) volume.Resync {
 	group, resource, _ := drbd.GroupOf(&s.cluster, s.command.Resource)
 	g, _ := s.status.FindGroup(group.Name)
-	return g.Newest[resource.Name]
+	return volume.Resync{
+		Cluster: &s.cluster, Target: target, Newest: g.Newest[resource.Name],
+		Mismatch: slices.ContainsFunc(g.Mismatches, func(m api.Mismatch) bool { return m.Resource == resource.Name }),
+	}
 }
