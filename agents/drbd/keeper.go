@@ -120,13 +120,14 @@ func (a *Agent) withSupplier(k *Kernel, do func(*supplier) error) error {
 	return errors.Join(err, do(s))
 }
 
-// reconcile protects the resources of the copies, and withdraws from all others. A resource of which nothing is known, or
-// on which an operator may be working, stays as it is.
+// reconcile protects the resources of the copies, and withdraws from all others. A resource of which nothing is known stays
+// as it is, and so does a Secondary on which an operator may be working. A Primary is protected in maintenance too, because
+// its group may fail over afterwards, without the writes that it has acknowledged alone.
 func (p *keeper) reconcile(ctx context.Context, s *supplier, copies []*agents.KeptCopy) error {
 	var errs []error
 	for _, kept := range copies {
 		for _, status := range p.sample(kept) {
-			if status.Configured && !kept.Frozen {
+			if status.Configured && (status.Primary() || !kept.Frozen) {
 				errs = append(errs, p.protect(ctx, s, kept, status.Resource))
 			}
 		}

@@ -148,6 +148,15 @@ func TestSettingsAreSuppliedBeforeAPromotion(t *testing.T) {
 	}
 }
 
+// The manual asks for maintenance mode before drbdadm adjust, which removes the policy.
+func TestPrimaryIsProtectedInMaintenance(t *testing.T) {
+	h := newKeptHost(t, "")
+	h.kept.Frozen = true
+	if state := h.keep(); state.Unprotected != "" || !h.ran(setPolicy) {
+		t.Errorf("ran %q: %+v", h.asks, state)
+	}
+}
+
 func TestNothingIsSupplied(t *testing.T) {
 	for name, c := range map[string]struct {
 		sections    string
@@ -155,7 +164,7 @@ func TestNothingIsSupplied(t *testing.T) {
 		unprotected string
 	}{
 		"the group requires nothing": {change: func(h *keptHost) { h.kept.Definition.Requires = config.RequiresNothing }},
-		"maintenance":                {change: func(h *keptHost) { h.kept.Frozen = true }},
+		"a Secondary in maintenance": {change: func(h *keptHost) { h.kept.Frozen = true; h.state(connectedSecondary) }},
 		"no other node":              {change: func(h *keptHost) { h.kept.Definition.Nodes = []string{"n1"} }},
 		"protocol A":                 {sections: "net { protocol A; }", unprotected: "set protocol C"},
 		"a third replica":            {sections: "on n3 { address 10.77.1.13:7788; }", unprotected: "3 hosts"},

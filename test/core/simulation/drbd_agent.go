@@ -120,7 +120,7 @@ func (c *volumeCopy) keep() {
 	g, _ := cluster.FindGroup(def.Name)
 	newest := cluster.NewestCopy(def.Name, r.Name)
 	isManaged := cluster.IsManaged(g, c.n.name)
-	if isManaged || !drbd.NeedsProtection(&def, c.n.name) {
+	if isManaged || c.primary || !drbd.NeedsProtection(&def, c.n.name) {
 		c.supply()
 	}
 
