@@ -39,8 +39,8 @@ const (
 	// counts. Default timeouts may not be filled in yet.
 	Review
 	// Trial precedes a change that adds the resource. Call.Earlier has only the resources that are yet to start. A
-	// Trial also looks for Unstartable, Serving and NodesOwn and, unless Call.Uncontested, probes the network for a
-	// Duplicate.
+	// Trial also looks for Unstartable, Serving, NoOwnData and NodesOwn and, unless Call.Uncontested, probes the
+	// network for a Duplicate.
 	Trial
 )
 
@@ -78,13 +78,19 @@ var (
 			"is in none of the node's subnets.",
 		Advice: "Correct the resource's definition, or the network configuration of the node.",
 	})
+	// NoOwnData means that the node's database server gives way to the server of a later node.
+	NoOwnData = problem.Declare("resource-without-own-data", problem.Kind{
+		Meaning: "A database server that you are adding to the cluster is empty, or replicates from another server. The server " +
+			"that has the data becomes the primary.",
+		Advice: "Nothing needs to be done.",
+	})
 	// Serving has what is in use as its Headline, such as "the database server mysql". Its Impact is what a restart
 	// destroys, as a predicate such as "empties app.carts", or empty.
 	Serving = problem.Declare("resource-serving", problem.Kind{
 		Meaning: "A service that you are adding to the cluster is already in use on a node. Unless Haven can adopt the service as " +
 			"it is, Haven restarts it.",
-		Advice: "Read what the restart affects before you confirm the change. If a database server has the data that you want to " +
-			"keep, name its node first in the group's line.",
+		Advice: "Read what the restart affects before you confirm the change. If several database servers have data, name " +
+			"the node whose data you want to keep first in the group's line.",
 	})
 	// NodesOwn has what the node would lose as its Headline, such as "the address 10.0.0.12/24 on eth1 and its routes".
 	// It has a Fix only if the definition does not show that its author knows of this.

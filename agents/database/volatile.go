@@ -121,6 +121,10 @@ func (a *Agent) searchVolatile(ctx context.Context, r config.Resource) (State, V
 // reports whether that server accepts writes and has an application's data. It changes nothing, and needs no daemon.
 func (a *Agent) EmptiedByRestart(ctx context.Context, r config.Resource) (tables []string, serves bool) {
 	s, found, _ := a.searchVolatile(ctx, r) // the restart is announced anyway
+	return emptiedByRestart(s, found)
+}
+
+func emptiedByRestart(s State, found Volatile) (tables []string, serves bool) {
 	if s.Role != replication.RolePrimary || s.Empty {
 		return nil, false
 	}
@@ -137,15 +141,21 @@ func (a *Agent) VolatileFindings(ctx context.Context, r config.Resource) ([]prob
 	return found.findings(), err
 }
 
-// diagnoseServing returns the problem agents.Serving if the server is in use before Haven manages it.
-func (a *Agent) diagnoseServing(ctx context.Context, r config.Resource) []problem.Problem {
-	tables, serves := a.EmptiedByRestart(ctx, r)
-	if !serves {
-		return nil
+// diagnoseServing returns the problem agents.Serving if the server is in use before Haven manages it, and
+// agents.NoOwnData if it is known to be empty or a replica.
+func (a *Agent) diagnoseServing(ctx context.Context, r config.Resource) (problems []problem.Problem) {
+	s, found, _ := a.searchVolatile(ctx, r) // the restart is announced anyway
+	server := "the database server " + r.DatabaseUnit()
+	if s.Empty || s.Role == replication.RoleReplica || s.Source != "" {
+		problems = append(problems, problem.Problem{Code: agents.NoOwnData, Headline: server + " has no data of its own"})
 	}
-	p := problem.Problem{Code: agents.Serving, Headline: "the database server " + r.DatabaseUnit()}
+	tables, serves := emptiedByRestart(s, found)
+	if !serves {
+		return problems
+	}
+	p := problem.Problem{Code: agents.Serving, Headline: server}
 	if len(tables) > 0 {
 		p.Impact = "empties " + NameTables(tables)
 	}
-	return []problem.Problem{p}
+	return append(problems, p)
 }

@@ -12,7 +12,24 @@ import (
 
 // A new database normally gets its first primary on the group's first node, where a running server is adopted
 // unchanged. But servers that already replicate have a primary, and only that primary is known to have every write. An
-// existing primary therefore keeps the role, on whichever node.
+// existing primary therefore keeps the role, on whichever node. And an empty server gives way to any other, because the
+// data of the other servers is later replaced with a copy of the primary's.
+
+// initialCandidates returns the nodes whose servers may become the first primary, in the group's order. Those are the
+// servers that are not known to be empty, or all if all are empty. So an empty server waits for a node that is late.
+func (db Rules) initialCandidates(g *state.Group) []string {
+	isEmpty := func(n string) bool { return db.Nodes.Report(g, n).Empty }
+	mayHaveData := slices.DeleteFunc(slices.Clone(g.Spec.Nodes), isEmpty)
+	if len(mayHaveData) == 0 {
+		return slices.Clone(g.Spec.Nodes)
+	}
+	return mayHaveData
+}
+
+// isEmptyBesideData reports whether a node's server is empty, and another server may have data.
+func (db Rules) isEmptyBesideData(g *state.Group, node string) bool {
+	return db.Nodes.Report(g, node).Empty && !slices.Contains(db.initialCandidates(g), node)
+}
 
 // RunsForAdoption reports whether a node runs enough of a group for an adoption: either the whole group, or the
 // resources up to and including the database server that is to stay the primary. The remaining resources, such as a new
@@ -21,7 +38,7 @@ func (db Rules) RunsForAdoption(g *state.Group, node string, r protocol.GroupRep
 	if db.dependsOnRoles(g, r) {
 		return db.runningPrimary(g) == node
 	}
-	return r.State == api.GroupRunning
+	return r.State == api.GroupRunning && !db.isEmptyBesideData(g, node)
 }
 
 // dependsOnRoles reports whether an adoption on the reporting node depends on which server is the primary. Distribution
@@ -37,7 +54,8 @@ func (db Rules) dependsOnRoles(g *state.Group, r protocol.GroupReport) bool {
 
 // runningPrimary returns the node whose writable server is to stay the primary of a group without an owner, or "".
 func (db Rules) runningPrimary(g *state.Group) string {
-	writable := slices.DeleteFunc(slices.Clone(g.Spec.Nodes), func(n string) bool {
+	candidates := db.initialCandidates(g)
+	writable := slices.DeleteFunc(slices.Clone(candidates), func(n string) bool {
 		return db.Nodes.Report(g, n).Role != replication.RolePrimary
 	})
 	replicated := slices.DeleteFunc(slices.Clone(writable), func(n string) bool { return !db.hasReplica(g, n) })
@@ -48,7 +66,7 @@ func (db Rules) runningPrimary(g *state.Group) string {
 		return ""
 	case len(replicated) == 1:
 		return replicated[0]
-	case writable[0] == g.Spec.Nodes[0]:
+	case writable[0] == candidates[0]:
 		return writable[0]
 	}
 	return ""
@@ -68,7 +86,7 @@ func (db Rules) hasReplica(g *state.Group, node string) bool {
 // AwaitsRoles reports whether RunsForAdoption depends on a server that has not reported its role yet. That report
 // comes later than the probes.
 func (db Rules) AwaitsRoles(g *state.Group, r protocol.GroupReport) bool {
-	if !db.dependsOnRoles(g, r) {
+	if !db.dependsOnRoles(g, r) && !db.State.HasNewDatabase(g) {
 		return false
 	}
 	unreported := func(n string) bool {
@@ -100,8 +118,8 @@ func runsUpToPrimary(g *state.Group, r protocol.GroupReport) bool {
 	return afterPrimary
 }
 
-// initialPrimary returns the node whose data counts in the first election: the first node, unless its server is a
-// replica of another node's. A replica that is ahead of its source has been promoted since. Of two servers that
+// initialPrimary returns the node whose data counts in the first election: the first of nodes, unless its server is a
+// replica of another one's. A replica that is ahead of its source has been promoted since. Of two servers that
 // replicate from each other and are level, the first one counts.
 func initialPrimary(nodes []string, answers map[string]replication.Report) string {
 	first := answers[nodes[0]]

@@ -19,6 +19,9 @@ func TestRunningPrimary(t *testing.T) {
 		{"another database is no replica", given{writable("b"), identity("b", "y")}, ""},
 		{"two missing identities prove no relation", given{writable("b"), identity("b", ""), identity("c", "")}, ""},
 		{"of two servers with replicas, neither is chosen", given{writable("a"), writable("b")}, ""},
+		{"an empty server gives way", given{writable("a"), empty("a"), writable("b"), identity("b", "y")}, "b"},
+		{"an empty server waits for a node that is late", given{writable("a"), empty("a"), empty("b"), offline("c")}, ""},
+		{"of empty servers, the first is adopted", given{writable("a"), empty("a"), empty("b"), empty("c")}, "a"},
 		{"the recorded primary is adopted again", given{recordedPrimary("a"), writable("a")}, "a"},
 		{"no other server replaces the recorded primary", given{recordedPrimary("a"), writable("b")}, ""},
 		{"a second writable server may have newer writes", given{recordedPrimary("a"), writable("a"), writable("b")}, ""},
@@ -34,7 +37,8 @@ func TestAwaitsRoles(t *testing.T) {
 		{"a server without a role may be the primary", nil, true},
 		{"the wait is limited", given{waitedBeyond(electionTimeout)}, false},
 		{"a node that is offline is not awaited", given{offline("b")}, false},
-		{"running storage shows where the data is", given{withStorage}, false},
+		{"even a server on running storage may be empty", given{withStorage}, true},
+		{"a recorded primary needs no roles", given{recordedPrimary("a")}, false},
 	}.check(t, func(f *fixture) bool { return f.AwaitsRoles(f.group, running) }, released, neverPromoted, role("b", replication.RoleUnknown))
 }
 

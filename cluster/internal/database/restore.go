@@ -164,13 +164,15 @@ func (db Rules) stillUnverified(g *state.Group) []string {
 }
 
 // forceHint returns the command that accepts a node's data, to be appended to a reason. The hint is omitted for an
-// empty database, and for an unrelated database on a replica's node. If another replica has more data, the hint names
-// that replica instead.
+// empty database unless a new group waits for a server that has not answered, and for an unrelated database on a
+// replica's node. If another replica has more data, the hint names that replica instead.
 func (db Rules) forceHint(g *state.Group, node string) string {
 	d := db.State.DatabaseOf(g)
 	r := db.Nodes.Report(g, node)
 	command := fmt.Sprintf("`haven resource move %s %s --force`", phrase.Shell(g.Spec.Name), phrase.Shell(node))
 	switch {
+	case r.Empty && d.Primary.IsZero() && !db.Nodes.Report(g, db.initialCandidates(g)[0]).Position.Known:
+		return " (" + command + " begins with the empty database)"
 	case r.Empty:
 		return ""
 	case r.HasOtherDatabase(d.Identity) && d.Primary.Is(node):

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/replication"
 	"haven/config"
 )
 
@@ -216,7 +217,9 @@ func (s *server) replicate() {
 			s.send(r)
 		}
 	}
-	if !w.opts.Noise || w.agentRandom.IntN(4) > 0 {
+	// No application uses a new server before Haven has taken charge of it.
+	isUnused := s.wiped && len(s.history) == 0 && s.agent.task.Duty == replication.Watch && s.agent.task.Primary.IsZero()
+	if !isUnused && (!w.opts.Noise || w.agentRandom.IntN(4) > 0) {
 		s.history.write(s.promotion)
 	}
 	s.acknowledge()

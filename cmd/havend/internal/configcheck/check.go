@@ -82,7 +82,6 @@ type Checker struct {
 type Verdict struct {
 	Objections problem.List // why the change would do harm
 	Missing    problem.List // what the nodes are missing for the new and changed groups
-	Warnings   problem.List
 	Withdrawn  []string // what clients lose beyond Withdrawals, in the same form
 }
 
@@ -96,7 +95,7 @@ func (ch *Checker) Check(ctx context.Context, old, next *config.Cluster, diff []
 	verdict := Verdict{Objections: ch.object(ctx, c, found, force), Missing: found.missingDependencies()}
 	for _, p := range found.serving {
 		node, _ := c.status.FindNode(p.Node)
-		verdict.addRestart(c, p, node.Standby)
+		verdict.addRestart(c, found, p, node.Standby)
 	}
 	for _, p := range found.nodesOwn {
 		verdict.Withdrawn = append(verdict.Withdrawn, fmt.Sprintf("%s from %s whenever group %s does not run there, "+
@@ -106,22 +105,22 @@ func (ch *Checker) Check(ctx context.Context, old, next *config.Cluster, diff []
 }
 
 // addRestart announces the restart of a resource that is in use, unless the resource will be adopted. An adoption
-// requires that the group is new, and that nothing has to start before the resource. On a node other than the first, an
-// adoption depends on the other nodes.
-func (v *Verdict) addRestart(c change, p problem.Problem, inStandby bool) {
+// requires that the group is new, and that nothing has to start before the resource. A database server that is in use loses
+// its clients altogether if an earlier node of the group has data too.
+func (v *Verdict) addRestart(c change, found inspected, p problem.Problem, inStandby bool) {
 	g, _ := c.next.Group(p.Group)
 	_, existed := c.old.Group(p.Group)
 	effect := ""
 	if p.Impact != "" {
 		effect = ", which " + p.Impact
 	}
+	first := slices.IndexFunc(g.Nodes, func(node string) bool { return found.mayHaveOwnData(g.Name, node) })
 	switch {
-	case p.Node != g.Nodes[0]:
-		p.Headline = fmt.Sprintf("%s on %s has data of its own: unless it already has a replica, it stops accepting writes%s, "+
-			"and %s becomes the primary", p.Headline, p.Node, effect, g.Nodes[0])
-		p.Impact = ""
-		p.Fix = fmt.Sprintf("if %s has the data to keep, name it first in the line", p.Node)
-		v.Warnings = append(v.Warnings, p)
+	case !found.mayHaveOwnData(g.Name, p.Node) && p.Node != g.Nodes[0]:
+		// The server stays a replica.
+	case first >= 0 && first < slices.Index(g.Nodes, p.Node):
+		v.Withdrawn = append(v.Withdrawn, fmt.Sprintf("%s on %s%s: it has data of its own, but %s comes first in the group, "+
+			"and its data is used unless it is empty", p.Headline, p.Node, effect, g.Nodes[first]))
 	case inStandby:
 		v.Withdrawn = append(v.Withdrawn, fmt.Sprintf("%s on %s for as long as that node is in standby%s", p.Headline, p.Node, effect))
 	case existed, len(g.After) > 0, g.Resources[0].Name != p.Resource:

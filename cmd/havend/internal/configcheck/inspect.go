@@ -45,6 +45,7 @@ type inspected struct {
 	// obstacles is like missing, but also has the starts that would fail.
 	obstacles map[string]map[string]string
 	serving   problem.List // the new resources that are in use already
+	noOwnData problem.List // the new database servers that are empty, or replicas
 	nodesOwn  problem.List // the new virtual IPs that are a node's own address
 }
 
@@ -57,6 +58,12 @@ func (found inspected) missingDependencies() (all problem.List) {
 		}
 	}
 	return all
+}
+
+// mayHaveOwnData reports whether a node's server of a group's database may have data that no other server has. That is
+// assumed of a server that is stopped, and of a node that has not answered.
+func (found inspected) mayHaveOwnData(group, node string) bool {
+	return !slices.ContainsFunc(found.noOwnData, func(p problem.Problem) bool { return p.Group == group && p.Node == node })
 }
 
 // inspect has the online nodes check a new configuration. If a node does not answer, its periodic inspections report
@@ -114,6 +121,9 @@ func (found *inspected) add(node string, request Inspection, f Findings) {
 			p.Node = node
 			if p.Code == agents.Serving {
 				found.serving = append(found.serving, p)
+			}
+			if p.Code == agents.NoOwnData {
+				found.noOwnData = append(found.noOwnData, p)
 			}
 			if p.Code == agents.NodesOwn {
 				found.nodesOwn = append(found.nodesOwn, p)
@@ -212,7 +222,8 @@ func (ch *Checker) predictStart(ctx context.Context, active indexedConfig, statu
 					p.Headline = r.Name + ": " + p.Headline
 				}
 				isNodesOwn := p.Code == agents.NodesOwn && !isVirtualIPOf(ch.Node, active.Indexed, r)
-				if p.Code == agents.Unstartable || p.Code == agents.Serving || isNodesOwn || p.Level == problem.Crit {
+				isAboutData := p.Code == agents.Serving || p.Code == agents.NoOwnData
+				if p.Code == agents.Unstartable || isAboutData || isNodesOwn || p.Level == problem.Crit {
 					found = append(found, p)
 				}
 			}

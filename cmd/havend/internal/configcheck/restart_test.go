@@ -16,24 +16,29 @@ func TestARestartIsAnnouncedUnlessTheResourceIsAdopted(t *testing.T) {
 	}
 	const restart = "the server on n1 for a restart, which empties carts"
 	const stop = "the server on n1 for as long as that node is in standby, which empties carts"
+	const displaced = "the server on n2, which empties carts: it has data of its own, but n1 comes first in the group, " +
+		"and its data is used unless it is empty"
 	for name, c := range map[string]struct {
 		old, next *config.Cluster
 		node      string
 		withdrawn string
-		warnings  int
+		noOwnData string // a node
 	}{
-		"adopted":                {new(config.Cluster), group(nil, server, address), "n1", "", 0},
-		"on another node":        {new(config.Cluster), group(nil, server, address), "n2", "", 1},
-		"in standby":             {new(config.Cluster), group(nil, server, address), "n1", stop, 0},
-		"after another resource": {new(config.Cluster), group(nil, address, server), "n1", restart, 0},
-		"after another group":    {new(config.Cluster), group([]string{"disk"}, server), "n1", restart, 0},
-		"in an existing group":   {group(nil, address), group(nil, server, address), "n1", restart, 0},
+		"adopted":                  {new(config.Cluster), group(nil, server, address), "n1", "", ""},
+		"behind other data":        {new(config.Cluster), group(nil, server, address), "n2", displaced, ""},
+		"behind an empty server":   {new(config.Cluster), group(nil, server, address), "n2", "", "n1"},
+		"a replica that can write": {new(config.Cluster), group(nil, server, address), "n2", "", "n2"},
+		"in standby":               {new(config.Cluster), group(nil, server, address), "n1", stop, ""},
+		"after another resource":   {new(config.Cluster), group(nil, address, server), "n1", restart, ""},
+		"after another group":      {new(config.Cluster), group([]string{"disk"}, server), "n1", restart, ""},
+		"in an existing group":     {group(nil, address), group(nil, server, address), "n1", restart, ""},
 	} {
 		var v Verdict
-		v.addRestart(newChange(new(api.Status), c.old, c.next), problem.Problem{
+		found := inspected{noOwnData: problem.List{{Group: "db", Node: c.noOwnData}}}
+		v.addRestart(newChange(new(api.Status), c.old, c.next), found, problem.Problem{
 			Group: "db", Resource: "server", Node: c.node, Headline: "the server", Impact: "empties carts",
 		}, name == "in standby")
-		if strings.Join(v.Withdrawn, "") != c.withdrawn || len(v.Warnings) != c.warnings {
+		if strings.Join(v.Withdrawn, "") != c.withdrawn {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}

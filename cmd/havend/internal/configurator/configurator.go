@@ -123,7 +123,6 @@ func (cf *Configurator) propose(ctx context.Context, files standard.Source, req 
 	verdict := cf.Checker.Check(ctx, &in.Config, req.Config, out.Diff, force)
 	req.MissingDependencies = verdict.Missing
 	out.Objections = verdict.Objections
-	out.Warnings = append(out.Warnings, verdict.Warnings...)
 	out.Withdrawn = append(out.Withdrawn, verdict.Withdrawn...)
 	if len(out.Objections) > 0 {
 		out.Code = api.CodeBadConfig
