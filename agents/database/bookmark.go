@@ -121,17 +121,22 @@ func (rc *reconciler) isOverwritten(ctx context.Context) bool {
 
 // checkCandidateHistory returns ErrIncomplete if a detached server has lost writes that the log counts on. The server's
 // position would hide the loss from an election in which the other servers are missing, or have less. A bookmark of
-// a newer version counts as such a loss.
-func (rc *reconciler) checkCandidateHistory(ctx context.Context) error {
+// a newer version counts as such a loss. A primary that may have been restored on purpose is only reported as rolled back.
+func (rc *reconciler) checkCandidateHistory(ctx context.Context) (rolledBack bool, err error) {
 	task := rc.task
-	counted := slices.Contains(task.InSync, rc.Node) || task.Primary.Is(rc.Node) && !task.MayBeRestored
-	if !counted || rc.identity != task.Identity {
-		return nil
+	wasPrimary := task.Primary.Is(rc.Node)
+	if !wasPrimary && !slices.Contains(task.InSync, rc.Node) || rc.identity != task.Identity {
+		return false, nil
 	}
-	if err := rc.renewBookmark(ctx); errors.Is(err, ErrRolledBack) || errors.Is(err, errNewerBookmark) {
-		return diag.Errorf("%w: %w", ErrIncomplete, err)
+	err = rc.renewBookmark(ctx)
+	rolledBack = errors.Is(err, ErrRolledBack)
+	switch {
+	case wasPrimary && task.MayBeRestored:
+		return rolledBack, nil
+	case rolledBack, errors.Is(err, errNewerBookmark):
+		return rolledBack, diag.Errorf("%w: %w", ErrIncomplete, err)
 	}
-	return nil
+	return false, nil
 }
 
 // refuseForeign stops the replication of a server that has another database than the primary. Otherwise the server

@@ -64,7 +64,7 @@ func TestARestoredServerHasNoPosition(t *testing.T) {
 			f.assign(replication.Task{
 				Duty: replication.Detach, Primary: replication.On(c.primary), Identity: "one", InSync: []string{c.inSync}, MayBeRestored: c.mayBeRestored,
 			})
-			if r := f.report(); r.Index != f.index || r.Position.Known != c.hasPosition {
+			if r := f.report(); r.Index != f.index || r.Position.Known != c.hasPosition || !r.RolledBack {
 				t.Errorf("%s: the report is %+v", name, r)
 			}
 		})

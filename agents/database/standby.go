@@ -66,8 +66,9 @@ func (rc *reconciler) reportPosition(ctx context.Context, wasPrimary bool) time.
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	position, err := rc.server().Detach(limited, wasPrimary)
+	var rolledBack bool
 	if err == nil {
-		err = rc.checkCandidateHistory(limited)
+		rolledBack, err = rc.checkCandidateHistory(limited)
 	}
 	ineligible := errors.Is(err, ErrIncomplete) || errors.Is(err, ErrDiverged) || errors.Is(err, ErrNeedsCopy)
 	if err != nil && !ineligible {
@@ -76,7 +77,7 @@ func (rc *reconciler) reportPosition(ctx context.Context, wasPrimary bool) time.
 
 	rc.report.Index = rc.task.Index
 	rc.report.Role = replication.RoleDetached
-	rc.report.RolledBack = errors.Is(err, ErrRolledBack)
+	rc.report.RolledBack = rolledBack
 	if err == nil {
 		err = rc.disk.probe(limited, rc.server(), false)
 	}

@@ -202,6 +202,7 @@ type DatabaseReport struct {
 	// EndedInMaintenance means that the probe at the end of a maintenance has found that the primary has ended.
 	EndedInMaintenance bool `json:"xm,omitempty"`
 	// StoppedOnRequest means that the server is the last primary, and has not run as such since the group was stopped.
+	// Only a coordinator of version 0.6.0 reads it, and would undo a restore without it.
 	StoppedOnRequest bool `json:"xs,omitempty"`
 }
 

@@ -103,8 +103,8 @@ type Report struct {
 	Unpromoted bool `json:"up,omitempty"`
 	// Empty means that the server has no data of any application, as after its installation, or no database at all.
 	Empty bool `json:"em,omitempty"`
-	// RolledBack means that the primary has lost data, although Task.MayBeRestored is not set. RolledBack is set under
-	// Lead, and under Detach by a server that has no Position for that reason.
+	// RolledBack means that the server has lost data. Under Lead it is set until Task.MayBeRestored accepts the loss.
+	// Under Detach such a server has no Position, unless it is the primary and Task.MayBeRestored is set.
 	RolledBack bool `json:"rb,omitempty"`
 	// Position is set only under Detach, and only if the server could be promoted.
 	Position Position `json:"p,omitzero"`

@@ -26,7 +26,10 @@ func TestWhyIneligible(t *testing.T) {
 		{"an answer to an earlier election does not count", given{electing, offline("a"), stale("c"), waitedBeyond(electionTimeout)}, uncompared},
 		{"a prediction expects no answer from a node that is offline", given{offline("a"), offline("c")}, uncompared},
 		{"a position does not make up for being out of sync", given{electing, inSync("c")}, "it is not in sync"},
-		{"a restore is not undone", given{electing, inSync("c"), mayBeRestored}, "a may have been restored during maintenance, and a failover would undo that"},
+		{
+			"a restore is not undone", given{electing, inSync("c"), mayBeRestored},
+			"a may have been restored during a stop or maintenance, and a failover would undo that",
+		},
 		{"another database is not promoted", given{electing, identity("b", "y")}, "its database is not a replica of the last primary"},
 		{"a wiped server is not promoted", given{electing, identity("b", "y"), empty("b")}, "its database is empty"},
 		{"a true copy of an empty database may be promoted", given{electing, empty("b")}, ""},
@@ -215,7 +218,7 @@ func TestDataLossOfMove(t *testing.T) {
 		{"another replica's lag is not", given{lags("c", time.Second)}, notInSync},
 		{
 			"the restored server does not lose its restore",
-			given{electing, recordedPrimary("b"), mayBeRestored, noPosition("b"), received("a", 90)},
+			given{electing, recordedPrimary("b"), mayBeRestored, noPosition("b"), received("a", 90), waitedBeyond(electionTimeout)},
 			unreceived + "its replication position is unknown",
 		},
 	}.check(t, func(f *fixture) string { return f.DataLossOfMove(f.group, "b") }, inSync("c"), received("c", 90))

@@ -9,14 +9,14 @@ import (
 	"haven/internal/phrase"
 )
 
-// The log's record of a database is valid only while nobody but Haven changes a server's data. In maintenance an
-// operator may restore a backup on the primary. The replicas are then ahead of the primary, with the very writes that
-// were to be undone. Such replicas must neither win an election nor be rewound, because only the operator can make
-// those decisions.
+// The log's record of a database is valid only while nobody but Haven changes a server's data. In maintenance, and while
+// the group is stopped, an operator may restore a backup on the primary. The replicas are then ahead of the primary, with
+// the very writes that were to be undone. Such replicas must neither win an election nor be rewound, because only the
+// operator can make those decisions.
 
 // suspectRestore returns a record that marks the primary as possibly restored from a backup, or nil if no such record
-// is due. A stop of the server during maintenance is enough, because the node may be lost before the restored server
-// reports.
+// is due. A stop of the server on request or during maintenance is enough, because the node may be lost before the
+// restored server reports.
 func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.SynchronousRecord {
 	d := db.State.DatabaseOf(g)
 	node := d.Primary.Member()
@@ -34,6 +34,8 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 		cause = "has stopped during maintenance, and may have been restored"
 	case db.missedMaintenance(g):
 		cause = "was out of contact during maintenance, and may have been restored"
+	case db.isStoppedOnRequest(g):
+		cause = "has been stopped with its group, and may be restored now"
 	case primary.RolledBack && primary.Index == d.Index:
 		cause = "has gone back to an earlier state, for example after a restore"
 	default:
@@ -45,6 +47,16 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 		Reason: fmt.Sprintf("the server of %s on %s %s; replicas count as in sync only after they have been compared with it",
 			g.Spec.Name, node, cause),
 	}
+}
+
+// isStoppedOnRequest reports whether the group is not wanted, and its primary has stopped or is out of contact. A primary
+// that is still stopping does not count, because its last commits need the replicas.
+func (db Rules) isStoppedOnRequest(g *state.Group) bool {
+	node := db.State.DatabaseOf(g).Primary.Member()
+	if g.Wanted() || g.Owner != "" || node == "" {
+		return false
+	}
+	return db.Nodes.HasStopped(g, node) || !db.Nodes.MayAnswer(node)
 }
 
 // missedMaintenance reports whether the primary may have been restored in a maintenance, although its node could not
@@ -70,40 +82,6 @@ func (db Rules) missedMaintenance(g *state.Group) bool {
 // mayBeRestored reports whether the log suspects a restore of the primary, or is about to.
 func (db Rules) mayBeRestored(g *state.Group) bool {
 	return db.State.DatabaseOf(g).MayBeRestored || db.missedMaintenance(g)
-}
-
-// doubtsStoppedPrimary reports whether an operator may have restored the primary while the group was stopped. The server
-// ends the doubt by reporting its position, or a fault other than a rollback. After a rollback no server is eligible,
-// because only the operator knows whether it was intended.
-func (db Rules) doubtsStoppedPrimary(g *state.Group) bool {
-	d := db.State.DatabaseOf(g)
-	r := db.Nodes.Report(g, d.Primary.Member())
-	if !d.Electing || !r.StoppedOnRequest || r.Position.Known {
-		return false
-	}
-	return r.RolledBack || r.Error == ""
-}
-
-// isRestoredWhileStopped reports whether the primary says that it has been restored while the group was stopped.
-func (db Rules) isRestoredWhileStopped(g *state.Group) bool {
-	primary := db.State.DatabaseOf(g).Primary.Member()
-	return db.Nodes.Report(g, primary).RolledBack && db.doubtsStoppedPrimary(g) && !db.trustsReplicas(g)
-}
-
-// recordRollback returns the record that takes the replicas out of sync with a primary for which isRestoredWhileStopped
-// holds, or nil. Otherwise the cluster would forget the restore as soon as the primary's node is rebooted or lost.
-func (db Rules) recordRollback(g *state.Group, id state.StorageID) *state.SynchronousRecord {
-	d := db.State.DatabaseOf(g)
-	if d.Alone() || !db.isRestoredWhileStopped(g) {
-		return nil
-	}
-	node := d.Primary.Member()
-	return &state.SynchronousRecord{
-		Storage: id, Node: node, Prev: d.Index, Identity: d.Identity, Set: replication.Set{WaitFor: d.WaitFor},
-		RolledBack: true, MayBeRestored: d.MayBeRestored, Unverified: g.OtherNodes(node),
-		Reason: fmt.Sprintf("the server of %s on %s has gone back to an earlier state while the group was stopped; "+
-			"no replica is in sync with it any more", g.Spec.Name, node),
-	}
 }
 
 // ManualPromotion returns the record of a switchover that an operator has made by hand in maintenance, or nil. Its signs
@@ -135,15 +113,28 @@ func (db Rules) mayStillWrite(g *state.Group, node string) bool {
 	return role == replication.RolePrimary
 }
 
-// trustsReplicas reports whether the replicas in sync take part in an election. After a possible restore, the replicas
-// take part only if the primary's data has been wiped.
+// trustsReplicas reports whether all replicas in sync take part in an election. After a possible restore, that is so only
+// if the primary's data has been wiped.
 func (db Rules) trustsReplicas(g *state.Group) bool {
-	if !db.mayBeRestored(g) && !db.doubtsStoppedPrimary(g) {
+	if !db.mayBeRestored(g) {
 		return true
 	}
 	d := db.State.DatabaseOf(g)
 	r := db.Nodes.Report(g, d.Primary.Member())
 	return r.Empty && (r.Identity == "" || r.Identity != d.Identity)
+}
+
+// levelReplicas returns the replicas in sync whose promotion undoes no restore: the primary still has its history, and
+// they are at exactly its position. So a group that was merely stopped can start on another node. A primary that has
+// ended in maintenance is started again in any case, because not every change of its data shows in its position.
+func (db Rules) levelReplicas(g *state.Group, b *ballot) []string {
+	d := db.State.DatabaseOf(g)
+	primary := d.Primary.Member()
+	position := b.Position(primary)
+	if g.Owner != "" || d.Failed || !position.Known || db.Nodes.Report(g, primary).RolledBack {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(d.InSync), func(n string) bool { return b.Position(n) != position })
 }
 
 // isVerified reports whether a node has found, under the current record, that its server has the primary's history.

@@ -4,14 +4,23 @@ import (
 	"slices"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/replication"
 )
 
 func TestSuspectRestore(t *testing.T) {
+	unwanted := func(f *fixture) { f.group.Target = state.TargetStopped }
+	stopping := func(f *fixture) { f.groupState = api.GroupStopping }
+	lost := func(f *fixture) { f.record.Primary.Lost = true }
 	rolledBack := func(f *fixture) { f.reports["a"].RolledBack = true }
 	examples[bool]{
-		{"an ordinary stop is no restore", given{released}, false},
+		{"a move or a restart leaves no time for a restore", given{released}, false},
+		{"a stop on request does", given{released, unwanted}, true},
+		{"a primary that is still stopping needs its replicas", given{released, unwanted, stopping}, false},
+		{"a primary that is out of contact may be restored too", given{released, unwanted, stopping, offline("a")}, true},
+		{"an owner that has not been released is not stopped", given{unwanted, offline("a")}, false},
+		{"a machine that was declared lost cannot be restored", given{released, unwanted, lost}, false},
 		{"a suspicion is recorded only once", given{rolledBack, mayBeRestored}, false},
 		{"maintenance of the node counts even if the group has no owner", given{released, maintenance("a")}, true},
 		{"so does maintenance of the group", given{released, func(f *fixture) { f.group.Maintenance = true }}, true},
@@ -58,34 +67,27 @@ func TestMissedMaintenance(t *testing.T) {
 	}, role("b", replication.RoleDetached), role("c", replication.RoleDetached))
 }
 
-func TestRestoreOfAStoppedGroup(t *testing.T) {
-	stopped := func(f *fixture) { f.reports["a"].StoppedOnRequest = true }
+func TestElectionAfterAPossibleRestore(t *testing.T) {
 	rolledBack := func(f *fixture) { f.reports["a"].RolledBack = true }
 	type outcome struct {
-		trustsReplicas bool
-		awaited        string
+		replicaIsEligible bool
+		forceLosesData    bool
+		awaited           string
 	}
 	examples[outcome]{
-		{"the primary has its data", given{electing, stopped}, outcome{true, ""}},
-		{"the primary is still starting", given{electing, stopped, noPosition("a")}, outcome{false, "a"}},
-		{"the primary was restored", given{electing, stopped, noPosition("a"), broken("a"), rolledBack}, outcome{false, ""}},
-		{"the primary cannot start", given{electing, stopped, noPosition("a"), broken("a")}, outcome{true, ""}},
-		{"the primary was not stopped on request", given{electing, noPosition("a")}, outcome{true, ""}},
-		{"no position is due before the election", given{released, stopped}, outcome{true, ""}},
-	}.check(t, func(f *fixture) outcome { return outcome{f.trustsReplicas(f.group), f.AwaitedAnswer(f.group)} })
-}
-
-func TestRollbackOfAStoppedPrimaryIsRecorded(t *testing.T) {
-	rolledBack := func(f *fixture) { f.reports["a"].RolledBack = true }
-	crashed := func(f *fixture) { f.reports["a"].StoppedOnRequest = false }
-	stopped := func(f *fixture) { f.reports["a"].StoppedOnRequest = true }
-	examples[bool]{
-		{"the primary was restored while the group was stopped", given{rolledBack}, true},
-		{"the primary is only still starting", nil, false},
-		{"the primary was not stopped on request", given{rolledBack, crashed, mayBeRestored}, false},
-		{"a wiped primary is no restore", given{rolledBack, empty("a"), identity("a", "y")}, false},
-		{"no replica is in sync any more", given{rolledBack, alone}, false},
-	}.check(t, func(f *fixture) bool { return f.recordRollback(f.group, state.StorageID{}) != nil }, electing, stopped, noPosition("a"))
+		{"the primary has its data", given{electing}, outcome{true, false, ""}},
+		{"the primary is still starting", given{electing, noPosition("a")}, outcome{true, true, "a"}},
+		{"the primary is late", given{electing, noPosition("a"), waitedBeyond(electionTimeout)}, outcome{false, true, ""}},
+		{"the primary is offline", given{electing, offline("a")}, outcome{false, true, ""}},
+		{"the primary cannot start", given{electing, noPosition("a"), broken("a")}, outcome{false, true, ""}},
+		{"the primary has gone back", given{electing, position("a", 90)}, outcome{false, true, ""}},
+		{"the primary has written more since", given{electing, position("a", 110)}, outcome{false, true, ""}},
+		{"the primary has other writes up to the same position", given{electing, rolledBack}, outcome{false, true, ""}},
+		{"the primary has ended in maintenance", given{electing, primaryFailed}, outcome{false, true, ""}},
+		{"an election is worth a try", given{released, role("a", replication.RoleStopped), broken("a")}, outcome{true, true, ""}},
+	}.check(t, func(f *fixture) outcome {
+		return outcome{f.WhyIneligible(f.group, "b") == "", f.DataLossOfMove(f.group, "b") != "", f.AwaitedAnswer(f.group)}
+	}, mayBeRestored)
 }
 
 func TestReplicaStaysUnverified(t *testing.T) {

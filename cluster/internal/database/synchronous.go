@@ -1,7 +1,6 @@
 package database
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -39,7 +38,7 @@ func (db Rules) NextSynchronous(g *state.Group) (_ *state.SynchronousRecord, los
 		return nil, false
 	}
 	id := state.StorageOf(&g.Spec, res)
-	if record := cmp.Or(db.suspectRestore(g, id), db.recordRollback(g, id)); record != nil {
+	if record := db.suspectRestore(g, id); record != nil {
 		return record, false
 	}
 	r := db.primaryReport(g)

@@ -280,7 +280,7 @@ func (s *server) report() replication.Report {
 		r.Source = s.formerSource
 	}
 	lostData := s.rolledBack && (!a.done.MayBeRestored || !a.done.Primary.Is(s.n.name))
-	r.RolledBack = lostData && (a.done.Duty == replication.Lead && s.isActivePrimary() || a.done.Duty == replication.Detach)
+	r.RolledBack = lostData && a.done.Duty == replication.Lead && s.isActivePrimary() || s.rolledBack && a.done.Duty == replication.Detach
 	if s.keptAside > 0 {
 		r.DivergedBackups = []string{"/var/lib/aside"}
 	}
