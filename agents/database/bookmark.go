@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -22,7 +23,10 @@ const bookmarkInterval = time.Second
 
 // renewBookmark moves the bookmark forward. It returns ErrRolledBack, and keeps the bookmark, if the server no longer
 // has the bookmarked history. With errNewerBookmark it keeps the bookmark too.
-func (d *database) renewBookmark(ctx context.Context) error {
+func (d *database) renewBookmark(ctx context.Context) error { return d.renewBookmarkWith(ctx, 0) }
+
+// renewBookmarkWith is renewBookmark, and also replaces bookmark.confirmed unless confirmed is 0.
+func (d *database) renewBookmarkWith(ctx context.Context, confirmed uint64) error {
 	server := d.server()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -31,7 +35,8 @@ func (d *database) renewBookmark(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		next, err := server.Bookmark(ctx, previous)
+		point, err := server.Bookmark(ctx, previous.point)
+		next := bookmark{point: point, confirmed: cmp.Or(confirmed, previous.confirmed)}
 		if err == nil && next != previous && ctx.Err() == nil {
 			d.bookmark.Write(formatBookmark(next)) // until that is on the disk, an older bookmark is still valid
 		}
@@ -59,7 +64,7 @@ func (rc *reconciler) trackPrimaryHistory(ctx context.Context, newTask bool) {
 	if !newTask && time.Since(state.bookmarkedAt) < bookmarkInterval {
 		return
 	}
-	err := rc.renewBookmark(ctx)
+	err := rc.renewBookmarkWith(ctx, state.confirmed)
 	if newTask && errors.Is(err, errNewerBookmark) {
 		rc.log.Warn("cannot check the primary's history", "error", err)
 	}
@@ -73,6 +78,7 @@ func (rc *reconciler) trackPrimaryHistory(ctx context.Context, newTask bool) {
 		return
 	}
 	state.rolledBack = false
+	state.confirmed = 0
 	rc.observe(ctx) // the server may have a new identity
 }
 

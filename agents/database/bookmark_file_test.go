@@ -29,17 +29,18 @@ func TestPinnedBookmarksAreRead(t *testing.T) {
 		postgresqlBookmark + "\nformat 1\n": postgresqlBookmark,
 		mysqlBookmark + "\nformat 1\n":      mysqlBookmark,
 	} {
-		if got, err := parseBookmark("file", content); got != want || err != nil {
-			t.Errorf("%q gives %q, %v, want %q", content, got, err, want)
+		if got, err := parseBookmark("file", content); got != (bookmark{point: want}) || err != nil {
+			t.Errorf("%q gives %+v, %v, want %q", content, got, err, want)
 		}
 	}
 }
 
 // A node may go back to version 0.6.0 during an upgrade, which scans the first line with these formats.
 func TestPinnedBookmarksAreWritten(t *testing.T) {
-	written := func(bookmark string) string {
-		content := formatBookmark(bookmark)
-		if content != bookmark+"\nformat 1\n" {
+	written := func(point string) string {
+		b := bookmark{point: point, confirmed: 4711}
+		content := formatBookmark(b)
+		if read, _ := parseBookmark("file", content); content != point+"\nformat 1\nconfirmed 4711\n" || read != b {
 			t.Fatalf("the file has %q", content)
 		}
 		return content

@@ -30,8 +30,9 @@ type primaryState struct {
 	enforcedAt    time.Time
 	probedAt      time.Time
 	bookmarkedAt  time.Time
-	rolledBack    bool // the server no longer has its bookmark
-	targetPending bool // the position has not been read since that task was applied
+	rolledBack    bool   // the server no longer has its bookmark
+	confirmed     uint64 // see bookmark.confirmed
+	targetPending bool   // the position has not been read since that task was applied
 	replicas      replicaTracker
 	last          replication.Report
 	writeTest     *writeTest // nil unless the loss of a replica is being withheld
@@ -136,6 +137,12 @@ func (rc *reconciler) reportReplicas(ctx context.Context, server serverHandle, p
 	if state.targetPending {
 		state.targetPending = false
 		state.replicas.target = position
+	}
+	for _, r := range connected {
+		// What a replica has only received may end inside a record, which even an ordinary promotion drops.
+		if slices.Contains(rc.task.InSync, r.Node) {
+			state.confirmed = max(state.confirmed, r.Applied)
+		}
 	}
 	rc.report = replication.Report{Role: replication.RolePrimary, RolledBack: state.rolledBack}
 	rc.backoff = 0

@@ -229,8 +229,7 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	rc.restartPending.Store(false)
 	rc.recordStop(stopUnknown)
 
-	superseded := !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node) && !rc.task.Provisional
-	err := rc.bootWhileProgressing(ctx, BootOptions{Superseded: superseded, KeepData: rc.task.KeepData})
+	err := rc.bootWhileProgressing(ctx, rc.bootOptions(ctx))
 	rc.bootBackoff = min(max(2*rc.bootBackoff, time.Second), maxBootBackoff)
 	rc.nextBoot = time.Now().Add(rc.bootBackoff)
 	rc.bootErr = nil

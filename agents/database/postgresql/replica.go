@@ -261,8 +261,9 @@ func (s *server) checkCanFollow(ctx context.Context, l *layout, primary database
 		return err
 	}
 	if fork < end || shared < len(own) {
-		return diag.Errorf("%w: its WAL ends at %s on timeline %d, but matches the WAL of %s only up to %s",
+		err := diag.Errorf("%w: its WAL ends at %s on timeline %d, but matches the WAL of %s only up to %s",
 			database.ErrDiverged, lsn(end), own.newest(), primary.Node, lsn(fork))
+		return &database.ForkError{Err: err, Offset: fork}
 	}
 
 	// If the local WAL ends at a timeline switch, the replica continues in a segment of the next timeline. That file

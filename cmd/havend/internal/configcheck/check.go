@@ -82,7 +82,7 @@ type Checker struct {
 type Verdict struct {
 	Objections problem.List // why the change would do harm
 	Missing    problem.List // what the nodes are missing for the new and changed groups
-	Withdrawn  []string // what clients lose beyond Withdrawals, in the same form
+	Withdrawn  []string     // what clients lose beyond Withdrawals, in the same form
 }
 
 // Check returns the verdict on the change from old to next, which is diff.
