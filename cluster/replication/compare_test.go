@@ -33,6 +33,7 @@ func TestFindingsOfDifferences(t *testing.T) {
 		"lowered too far":              {limit("200", "150"), limit("200", "100"), raise},
 		"unlimited replica":            {limit("200", ""), limit("unlimited", ""), ""},
 		"other value":                  {port("1"), port("2"), "n2: configure port as on n1, then: haven database restart"},
+		"no version yet":               {version("MariaDB 10.11.6"), version(""), ""},
 		"not known yet":                {port("1"), Report{}, ""},
 		"not known on the primary":     {Report{}, port("1"), ""},
 		"only limits are lowered":      {changingPort, port("1"), "n2: configure port as on n1, then: haven database restart"},

@@ -28,10 +28,11 @@ func TestRunningPrimary(t *testing.T) {
 	}.check(t, func(f *fixture) string { return f.runningPrimary(f.group) }, released, neverPromoted)
 }
 
+func withStorage(f *fixture) {
+	f.group.Spec.Resources = append(f.group.Spec.Resources, config.Resource{Name: "disk", Exclusive: true})
+}
+
 func TestAwaitsRoles(t *testing.T) {
-	withStorage := func(f *fixture) {
-		f.group.Spec.Resources = append(f.group.Spec.Resources, config.Resource{Name: "disk", Exclusive: true})
-	}
 	running := protocol.GroupReport{State: api.GroupRunning}
 	examples[bool]{
 		{"a server without a role may be the primary", nil, true},
@@ -78,4 +79,22 @@ func TestInitialPrimaryIfTheFirstNodeIsAReplica(t *testing.T) {
 		{"of two mutual replicas, the one that is ahead counts", given{mutual, position("b", 110)}, "b"},
 		{"an unknown position is not level with 0", given{mutual, noPosition("a"), position("b", 0)}, "b"},
 	}.check(t, func(f *fixture) string { return f.ballot(f.group).Primary.Node }, electing, neverPromoted, source("a", "b"))
+}
+
+func TestRunsForAdoptionOnStorage(t *testing.T) {
+	running := protocol.GroupReport{State: api.GroupRunning}
+	examples[bool]{
+		{"the storage shows where the data is", nil, true},
+		{"an empty server gives way", given{empty("b")}, false},
+		{"an empty server is adopted if all are empty", given{empty("a"), empty("b"), empty("c")}, true},
+		{"a node outside the group is not taken for empty", given{func(f *fixture) { f.group.Spec.Nodes = []string{"a", "c"} }}, true},
+	}.check(t, func(f *fixture) bool { return f.RunsForAdoption(f.group, "b", running) }, released, neverPromoted, withStorage)
+}
+
+func TestPartlyRunningGroupAwaitsRoles(t *testing.T) {
+	partly := protocol.GroupReport{State: api.GroupStarting, Resources: []api.ResourceStatus{{Name: "sql", State: api.ResourceRunning}}}
+	examples[bool]{
+		{"a server without a role may be a second primary", given{role("b", replication.RoleUnknown)}, true},
+		{"all roles are known", nil, false},
+	}.check(t, func(f *fixture) bool { return f.AwaitsRoles(f.group, partly) }, released)
 }

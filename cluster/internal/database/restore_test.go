@@ -127,3 +127,28 @@ func TestManualPromotion(t *testing.T) {
 		{"a primary in maintenance is the operator's business", given{role("a", unknown), maintenance("a")}, true},
 	}.check(t, func(f *fixture) bool { return f.ManualPromotion(f.group) != nil }, joined, maintenance("b"), role("b", primary))
 }
+
+func TestOnlyADoubtedPrimaryIsAwaited(t *testing.T) {
+	examples[string]{
+		{"the replicas decide among themselves", nil, ""},
+		{"only the primary can rule out a restore", given{mayBeRestored}, "a"},
+	}.check(t, func(f *fixture) string { return f.AwaitedAnswer(f.group) }, electing, noPosition("a"))
+}
+
+func TestLevelReplicas(t *testing.T) {
+	owned := func(f *fixture) { f.group.Owner = "a" }
+	examples[[]string]{
+		{"a replica at the primary's position undoes no restore", given{position("c", 90)}, []string{"b"}},
+		{"unknown positions are not level", given{noPosition("a"), broken("a"), noPosition("b")}, nil},
+		{"the primary of a group with an owner may still change", given{owned}, nil},
+	}.check(t, func(f *fixture) []string { return f.levelReplicas(f.group, f.ballot(f.group)) }, electing, mayBeRestored)
+}
+
+func TestForceHintOfANewDatabase(t *testing.T) {
+	const force = " (`haven resource move db b --force`"
+	examples[string]{
+		{"an empty server may begin without one that has not answered", given{empty("b")}, force + " begins with the empty database)"},
+		{"an empty server is not suggested beside known data", given{empty("b"), position("a", 100)}, ""},
+		{"a server with data is not called empty", nil, force + ", only if the newer data is permanently lost)"},
+	}.check(t, func(f *fixture) string { return f.forceHint(f.group, "b") }, released, neverPromoted)
+}
