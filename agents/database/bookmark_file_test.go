@@ -168,7 +168,7 @@ func TestAnUnchangedBookmarkIsNotWrittenAgain(t *testing.T) {
 
 func TestADamagedOriginLeavesThePositionUnknown(t *testing.T) {
 	at := func(offset uint64) replication.Position { return replication.Position{Known: true, Offset: offset} }
-	task := assignment{Task: replication.Task{Primary: replication.On("n2"), PromotedAt: at(40)}}
+	task := assignment{Primary: replication.On("n2"), PromotedAt: at(40)}
 	for origin, want := range map[string]replication.Position{"n2 40": at(100), "n1 10": at(40), "": {}} {
 		file := nodefile.Durable(filepath.Join(t.TempDir(), "origin"))
 		if err := file.Write([]byte(origin)); err != nil {

@@ -106,7 +106,7 @@ func (agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
 	}
 	return []problem.Problem{{
 		Code:     agents.MissingPrerequisite,
-		Subject:  problem.Subject{Part: "bad-rules"},
+		Part:     "bad-rules",
 		Headline: "nft rejects " + c.Resource.Params["file"],
 		Output:   out.Tail(),
 		Fix:      "copy the file from a node where it works",
