@@ -89,12 +89,13 @@ func (o *oracle) Starts(node string, r config.Resource) {
 }
 
 // rivalsOf names those of a group's instances on one machine that count as running when another machine starts r.
-// Storage that the kernel has frozen serves nobody, and an address in front of it matters only to another address.
+// Storage that the kernel has frozen serves nobody, and an address in front of it matters only to another address. A
+// director serves nobody without its address.
 func rivalsOf(r config.Resource, instances []simulation.Instance) (names []string) {
 	frozen := slices.ContainsFunc(instances, func(i simulation.Instance) bool { return i.Frozen })
 	for _, i := range instances {
 		isIdle := frozen && (i.Resource.Exclusive || i.Resource.Address && !r.Address)
-		if !isIdle {
+		if !isIdle && !i.Resource.WithAddress {
 			names = append(names, i.Resource.Name)
 		}
 	}
