@@ -49,7 +49,7 @@ func runCI(t *testing.T, failing string) (output string, err error) {
 	for name, text := range map[string]string{
 		".ci/run":           string(script),
 		"scripts/test-deps": "#!/bin/sh\n",
-		"scripts/as-user":   "#!/bin/sh\nprintf 'as a user: '\nexec \"$@\"\n",
+		"scripts/as-user":   "#!/bin/sh\necho \"as a user: $*\"\n", // in one write, because idle steps print meanwhile
 		"bin/chown":         "#!/bin/sh\n",
 		"bin/make":          "#!/bin/sh\necho make $*\nfor target in " + failing + "; do [ \"${3:-$1}\" != $target ] || exit 2; done\n",
 	} {
