@@ -41,6 +41,7 @@ type database struct {
 	origin   *nodefile.Background // see received.go
 
 	trust *introducer
+	guard *networkGuard
 
 	// changeLock is a semaphore held by whoever changes the server: the reconciler or an operation.
 	changeLock chan struct{}
@@ -111,6 +112,7 @@ func (a *Agent) newDatabase(def definition, r config.Resource) *database {
 		assigned:   assignment{resource: r},
 	}
 	d.trust = &introducer{database: d}
+	d.guard = &networkGuard{database: d, configured: make(chan struct{}, 1)}
 	d.disk.writer = cmp.Or[testWriter](a.writer, &disk.Writer{})
 	d.bookmark = d.bookmarkFile().InBackground()
 	d.origin = d.originFile().InBackground()

@@ -121,6 +121,7 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 	err = cmp.Or(err, commitsErr)
 	in.validate(ctx, found.Validation)
 	in.trust.inspect(&found)
+	in.guard.inspect(&found)
 	task := in.assignment()
 	result.received = in.watchReceived(found.Received, task)
 	if task.Primary.IsZero() { // another manager may still run the server

@@ -132,6 +132,8 @@ func (rc *reconciler) endRecovery(responds bool) {
 // server running, and returns ErrStarting.
 func (rc *reconciler) bootWhileProgressing(ctx context.Context, options BootOptions) error {
 	rc.endRecovery(false)
+	rc.guard.update(ctx)
+	rc.trust.addCertificate(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := repeat(ctx, func(ctx context.Context) {

@@ -176,6 +176,7 @@ func (rc *reconciler) run(ctx context.Context) {
 	var inspecting sync.WaitGroup
 	inspecting.Go(func() { (&inspector{database: rc.database}).run(ctx) })
 	inspecting.Go(func() { rc.trust.run(ctx) })
+	inspecting.Go(func() { rc.guard.run(ctx) })
 	for ctx.Err() == nil {
 		delay := rc.runStep(ctx)
 		select {

@@ -241,6 +241,7 @@ type Setting struct {
 	Line    string // empty if the operator must decide
 	Replace bool   // Line replaces the file's contents
 	Restart bool   // the fix takes effect only after a restart of the server
+	Opens   bool   // Line makes the server listen on more addresses; see Listener
 	// Preamble means that Line only makes the following lines possible, as a section header does.
 	Preamble bool
 	Fix      string       // what the operator has to do, if Line is empty

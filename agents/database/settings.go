@@ -159,6 +159,13 @@ func (a *Agent) prepare(ctx context.Context, c *config.Cluster, g *config.Group,
 		return p, err
 	}
 
+	limit, needsLimit, err := a.limitNetworks(ctx, c, g.Name, def.unit, server, dryRun)
+	if err == nil && needsLimit {
+		err = p.write(limit, dryRun)
+	}
+	if err != nil {
+		return p, err
+	}
 	if err := p.fixSettings(ctx, server, dryRun); err != nil {
 		return p, err
 	}
@@ -199,17 +206,42 @@ func (p *PrepareResult) fixSettings(ctx context.Context, server Server, dryRun b
 				p.Manual = append(p.Manual, s)
 				continue
 			}
-			if !dryRun {
-				if err := s.write(); err != nil {
-					return err
-				}
+			if err := p.write(s, dryRun); err != nil {
+				return err
 			}
-			p.Written = append(p.Written, s)
 		}
 		if dryRun || len(p.Written) == written {
 			return nil
 		}
 	}
+}
+
+// write writes a setting unless dryRun is set, and adds it to the result.
+func (p *PrepareResult) write(s Setting, dryRun bool) error {
+	if !dryRun {
+		if err := s.write(); err != nil {
+			return err
+		}
+	}
+	p.Written = append(p.Written, s)
+	return nil
+}
+
+// writeCertificateSetting makes the one change of Prepare that gives a server a certificate, if the server has none.
+func writeCertificateSetting(ctx context.Context, server Server) error {
+	settings, err := server.Settings(ctx)
+	if err != nil || !slices.ContainsFunc(settings, Setting.addsCertificate) {
+		return err
+	}
+	for _, s := range settings {
+		if !s.Preamble && !s.addsCertificate() {
+			continue
+		}
+		if err := s.write(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // write writes the line and syncs the file. The server must be able to read a new file, whatever the umask.

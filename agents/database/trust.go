@@ -17,8 +17,8 @@ import (
 // Introduction is what a daemon tells the other nodes about its server.
 type Introduction struct {
 	// Unsecured means that the server dates from a version of Haven without TLS, and cannot prove itself yet. The others
-	// then log in to it without a proof, and its accounts work from wherever they did before. Once a server is secured,
-	// it stays so: if it loses its certificate, nobody logs in to it.
+	// then log in to it without a proof, until its next start has given it a certificate. Once a server is secured, it
+	// stays so: if it loses its certificate, nobody logs in to it.
 	Unsecured bool `json:"unsecured,omitempty"`
 	// Certificates is the last result of Server.Certificates.
 	Certificates certificate.Chain `json:"certificates,omitempty"`
@@ -38,7 +38,7 @@ type Trust interface {
 // ErrNoProof means that a server has no certificate with which it could prove itself to the other nodes.
 var ErrNoProof = diag.New("the server cannot prove its identity to the other nodes")
 
-// IsSecured reports whether the local server admits Haven's accounts only with TLS, and only from AdmittedAddresses.
+// IsSecured reports whether the local server admits Haven's accounts only with TLS.
 func (i *Instance) IsSecured() bool { return !i.Trust.Known(i.Node).Unsecured }
 
 // AdmittedAddresses returns the addresses from which these peers log in, sorted.

@@ -16,7 +16,7 @@ var dialects = map[string]database.Dialect{
 }
 
 func (o Options) newDatabaseAgent(units *systemd.Units) *database.Agent {
-	return &database.Agent{
+	agent := &database.Agent{
 		Dialects: dialects,
 		Node:     o.Node,
 		Dir:      filepath.Join(o.Dir, "database"),
@@ -24,4 +24,8 @@ func (o Options) newDatabaseAgent(units *systemd.Units) *database.Agent {
 		Runner:   o.Programs,
 		Unit:     func(name string) (database.Unit, error) { return units.Service(name) },
 	}
+	if o.SystemdRoot == "" { // the servers below another root do not own this machine's ports
+		agent.Firewall = database.KernelFirewall
+	}
+	return agent
 }

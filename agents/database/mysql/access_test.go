@@ -64,7 +64,14 @@ func TestAccess(t *testing.T) {
 		n1.Position(true)
 		n1.MakePrimary()
 		joins(t, n1, n2)
-		says(n1, "select user from mysql.user where user like 'haven%' and host = '%' order by 1", "haven haven_2")
+		says(n1, "select count(*) from mysql.user where user like 'haven%' and host = '%'", "0")
+		const withoutTLS = "select count(*) > 0 from mysql.user where user like 'haven%' and host <> 'localhost' and ssl_type = ''"
+		says(n1, withoutTLS, "1")
+
+		t.Log("its accounts need TLS as soon as it is secured")
+		n1.Trust.Update("n1", func(i *database.Introduction) { i.Unsecured = false })
+		n1.SetWaitFor()
+		says(n1, withoutTLS, "0")
 	})
 }
 

@@ -39,7 +39,7 @@ func (s *server) password() string { return fmt.Sprintf("Hv1-%.28s", s.Password(
 // still have the current password, whatever the server listens on.
 const probeAccount = sharedAccount + "_probe"
 
-// anyHost is the host of the accounts on an unsecured server. Haven 0.5 has created these accounts.
+// anyHost is the host of the accounts that Haven 0.5 has created.
 const anyHost = "%"
 
 // accounts has the hosts of each user. The servers have one account for each pair.
@@ -47,11 +47,7 @@ type accounts map[string][]string
 
 // wantedAccounts returns the shared account of all nodes, and the per-node accounts of these peers.
 func (s *server) wantedAccounts(peers []database.Peer) accounts {
-	secured := s.IsSecured()
 	hostsOf := func(peers ...database.Peer) (hosts []string) {
-		if !secured {
-			return []string{anyHost}
-		}
 		for _, a := range s.AdmittedAddresses(peers...) {
 			hosts = append(hosts, a.String())
 		}
@@ -74,7 +70,8 @@ func (s *server) ensureAccounts(ctx context.Context, c *session, peers []databas
 	if err != nil {
 		return err
 	}
-	have, err := c.accounts(ctx)
+	needsTLS := s.IsSecured()
+	have, fit, err := c.accounts(ctx, needsTLS)
 	if err != nil {
 		return err
 	}
@@ -91,9 +88,9 @@ func (s *server) ensureAccounts(ctx context.Context, c *session, peers []databas
 	for user, hosts := range want {
 		missing := hosts
 		if usable {
-			missing = except(hosts, have[user])
+			missing = except(hosts, fit[user])
 		}
-		if err := c.createAccounts(ctx, user, missing, s.password()); err != nil {
+		if err := c.createAccounts(ctx, user, missing, s.password(), needsTLS); err != nil {
 			return err
 		}
 		former := except(have[user], hosts)
@@ -103,7 +100,7 @@ func (s *server) ensureAccounts(ctx context.Context, c *session, peers []databas
 		hasLostHost = hasLostHost || len(former) > 0
 	}
 	if !usable { // last, because only this account's password is tested
-		if err := c.createAccounts(ctx, probeAccount, []string{"localhost"}, s.password()); err != nil {
+		if err := c.createAccounts(ctx, probeAccount, []string{"localhost"}, s.password(), false); err != nil {
 			return err
 		}
 	}
@@ -119,22 +116,29 @@ func except(all, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(host string) bool { return slices.Contains(others, host) })
 }
 
-// accounts returns the shared and the per-node accounts. An account for a name or a pattern is an administrator's.
-func (c *session) accounts(ctx context.Context) (accounts, error) {
-	rows, err := c.rows(ctx, "select user, host from mysql.user where user like ?", sharedAccount+"%")
-	found := accounts{}
+// accounts returns the shared and the per-node accounts. An account for a name or a pattern is an administrator's. fit has
+// those that require TLS, or those that do not, as needsTLS says.
+func (c *session) accounts(ctx context.Context, needsTLS bool) (all, fit accounts, err error) {
+	// A comparison with ssl_type in SQL would fail if MariaDB's view has another collation than this session.
+	rows, err := c.rows(ctx, "select user, host, ssl_type from mysql.user where user like ?", sharedAccount+"%")
+	all, fit = accounts{}, accounts{}
 	for _, row := range rows {
-		address, _ := netip.ParseAddr(row["host"])
-		if isHavenAccount(row["user"]) && (row["host"] == anyHost || address.IsValid()) {
-			found[row["user"]] = append(found[row["user"]], row["host"])
+		user, host := row["user"], row["host"]
+		address, _ := netip.ParseAddr(host)
+		if !isHavenAccount(user) || host != anyHost && !address.IsValid() {
+			continue
+		}
+		all[user] = append(all[user], host)
+		if requiresTLS := row["ssl_type"] != ""; requiresTLS == needsTLS {
+			fit[user] = append(fit[user], host)
 		}
 	}
-	return found, err
+	return all, fit, err
 }
 
 // nodeAccounts returns the users of the replicas that may acknowledge.
 func (c *session) nodeAccounts(ctx context.Context) ([]string, error) {
-	all, err := c.accounts(ctx)
+	all, _, err := c.accounts(ctx, false)
 	delete(all, sharedAccount)
 	return slices.Collect(maps.Keys(all)), err
 }
@@ -184,14 +188,14 @@ func (c *session) privilegesOf(user string) string {
 
 // createAccounts creates or replaces a user's accounts for these hosts. It creates them under a temporary name first,
 // so that they never exist without their privileges.
-func (c *session) createAccounts(ctx context.Context, user string, hosts []string, password string) error {
+func (c *session) createAccounts(ctx context.Context, user string, hosts []string, password string, needsTLS bool) error {
 	if len(hosts) == 0 {
 		return nil
 	}
 	const draft = sharedAccount + "_new"
 	drafts := accountList(draft, hosts, "")
 	create := "create user " + accountList(draft, hosts, " identified by ?")
-	if user != probeAccount && hosts[0] != anyHost {
+	if needsTLS {
 		create += " require ssl"
 	}
 	var renames []string
@@ -226,7 +230,7 @@ func (other client) isFrom(ctx context.Context, hosts []string) bool {
 	defer cancel()
 	name := other.host[:max(strings.LastIndex(other.host, ":"), 0)]
 	addresses, _ := net.DefaultResolver.LookupHost(ctx, name) // a node that is disconnected by mistake logs in again
-	return slices.ContainsFunc(hosts, func(host string) bool { return host == anyHost || slices.Contains(addresses, host) })
+	return slices.ContainsFunc(hosts, func(host string) bool { return slices.Contains(addresses, host) })
 }
 
 // killSessions ends the other sessions that match.

@@ -62,7 +62,7 @@ func (o *options) read(file string, sections []string, depth int) error {
 	if depth == 0 {
 		o.chooseLastFile(file)
 	}
-	reading := false
+	var reading, isForHaven bool
 	for line := range strings.Lines(string(usertext.Decode(text))) {
 		line = strings.Trim(line, blanks)
 		switch {
@@ -75,7 +75,13 @@ func (o *options) read(file string, sections []string, depth int) error {
 			name, _, _ := strings.Cut(line[1:], "]")
 			name = strings.ToLower(strings.TrimSpace(name))
 			reading = slices.Contains(sections, name)
-			o.inSection[file] = reading && strings.HasSuffix(name, strings.ToLower(o.groupSuffix()))
+			suffix := strings.ToLower(o.groupSuffix())
+			isForHaven = name == havenSection || name == havenSection+suffix
+			o.inSection[file] = reading && strings.HasSuffix(name, suffix)
+		case isForHaven:
+			if name, value, _ := parseOption(line); name == networksOption {
+				o.networks = &value
+			}
 		case reading:
 			o.readOption(file, line, depth)
 		}

@@ -28,6 +28,7 @@ type options struct {
 	lastFile  string              // the file for Haven's lines
 	section   string              // the section for Haven's lines
 	inSection map[string]bool     // for each file with a section: whether appended lines would be in the right section
+	networks  *string             // the option of that name in Haven's own section; nil if it is not set
 	login     login
 	filesRead []string
 	includes  datadir.Includes

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ type rule struct {
 	line, reason string
 	atBoot       bool         // the rule matters only when the server starts
 	dynamic      bool         // SET GLOBAL can satisfy the rule
+	opens        bool         // see database.Setting
 	code         problem.Code // see database.Setting
 
 	createCertificate func() error // see database.Setting
@@ -72,7 +72,8 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 			continue
 		}
 		problems = append(problems, database.Setting{
-			Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot, Code: r.code, CreateCertificate: r.createCertificate,
+			Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot, Opens: r.opens, Code: r.code,
+			CreateCertificate: r.createCertificate,
 		})
 	}
 	if len(problems) > 0 && !o.inSection[o.lastFile] {
@@ -103,12 +104,14 @@ func (s *server) commonRules(o *options) []rule {
 			satisfied: o.listensOn(me.Addresses),
 			line:      "bind_address = *",
 			reason:    "the other nodes cannot reach the server",
+			opens:     true,
 			code:      replication.BreaksFailover,
 		},
 		{
 			satisfied: !o.on("skip_networking"),
 			line:      "skip_networking = OFF",
 			reason:    "the server does not listen on the network",
+			opens:     true,
 			code:      replication.BreaksFailover,
 		},
 		{
@@ -257,20 +260,6 @@ func (o *options) hasValue(name, mariaDB, mySQL, want string) bool {
 		value = cmp.Or(o.get(name), mariaDB)
 	}
 	return strings.EqualFold(value, want) || want == "ON" && isOn(value)
-}
-
-func (o *options) listensOn(addresses []netip.Addr) bool {
-	bound := strings.Split(cmp.Or(o.get("bind_address"), "*"), ",")
-	if slices.Contains(bound, "*") || slices.Contains(bound, "::") {
-		return true
-	}
-	for _, a := range addresses {
-		coveredByWildcard := a.Is4() && slices.Contains(bound, "0.0.0.0")
-		if !coveredByWildcard && !slices.Contains(bound, a.String()) {
-			return false
-		}
-	}
-	return true
 }
 
 // privilegedAccounts returns the non-local accounts that can bypass MariaDB's read_only. It returns nil if the server

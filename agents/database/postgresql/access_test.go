@@ -20,11 +20,8 @@ func TestHBALines(t *testing.T) {
 		current = "hostssl replication,postgres haven fd00::2/128 scram-sha-256\n"
 	)
 	lines := admissionLines([]netip.Addr{netip.MustParseAddr("fd00::2")}, true)
-	if got := withFirstLines(local+others+former+current, lines, false); got != local+current+others+former {
-		t.Errorf("on an unsecured server:\n%s", got)
-	}
-	if got := withFirstLines(local+others+former+current, append(lines, rejectLine), true); got != local+current+rejectLine+others {
-		t.Errorf("on a secured server:\n%s", got)
+	if got := withFirstLines(local+others+former+current, append(lines, rejectLine)); got != local+current+rejectLine+others {
+		t.Errorf("got:\n%s", got)
 	}
 }
 

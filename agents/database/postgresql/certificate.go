@@ -8,6 +8,7 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/database/internal/certificate"
+	"haven/agents/database/internal/datadir"
 	"haven/agents/database/postgresql/internal/pgconf"
 	"haven/internal/diag"
 )
@@ -44,6 +45,13 @@ const certificateFile = "haven.pem"
 
 // withCertificate completes the setting that turns ssl on.
 func (s *server) withCertificate(l *layout, setting database.Setting) database.Setting {
+	for _, name := range []string{"ssl_ca_file", "ssl_crl_file"} {
+		if file := l.settings[name].Value; file != "" && !exists(datadir.AbsPath(l.data, file)) { // with ssl, the server would not start
+			return database.Setting{
+				Name: "ssl", Reason: setting.Reason, Fix: name + " names a missing file: correct that, and run haven database prepare",
+			}
+		}
+	}
 	file := l.configPath(certificateFile)
 	value := file
 	if filepath.Dir(file) == l.data { // a copy takes both files along, perhaps to another directory

@@ -29,11 +29,11 @@ func FuzzHBA(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		localMethod(text, "postgres")
 		lines := append(admissionLines([]netip.Addr{netip.MustParseAddr("10.0.0.1")}, true), rejectLine)
-		once := withFirstLines(text, lines, true)
-		if twice := withFirstLines(once, lines, true); twice != once {
+		once := withFirstLines(text, lines)
+		if twice := withFirstLines(once, lines); twice != once {
 			t.Errorf("%q becomes %q", once, twice)
 		}
-		if others := withFirstLines(once, nil, true); others != withFirstLines(text, nil, true) {
+		if others := withFirstLines(once, nil); others != withFirstLines(text, nil) {
 			t.Errorf("the other lines of %q are now %q", text, others)
 		}
 	})

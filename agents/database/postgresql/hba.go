@@ -35,14 +35,14 @@ func admissionLines(addresses []netip.Addr, requireTLS bool) (lines []string) {
 	return lines
 }
 
-// withFirstLines returns the text of pg_hba.conf with lines before its other lines for the network. If exclusive is set,
-// Haven's other lines are removed.
-func withFirstLines(text string, lines []string, exclusive bool) string {
+// withFirstLines returns the text of pg_hba.conf with lines before its other lines for the network, and without Haven's
+// other lines.
+func withFirstLines(text string, lines []string) string {
 	var local, rest []string
 	for line := range strings.Lines(text) {
 		isLocalRule := strings.HasPrefix(line, "local") && strings.HasSuffix(line, "\n") && !strings.Contains(line, `\`)
 		switch {
-		case slices.Contains(lines, line), exclusive && ownLine().MatchString(line):
+		case slices.Contains(lines, line), ownLine().MatchString(line):
 		case isLocalRule && len(rest) == 0:
 			local = append(local, line)
 		default:
@@ -52,20 +52,16 @@ func withFirstLines(text string, lines []string, exclusive bool) string {
 	return strings.Join(slices.Concat(local, lines, rest), "")
 }
 
-// admitPeers lets Haven's account log in from the current nodes. On a secured server it ends all other access.
+// admitPeers lets Haven's account log in from the current nodes, and ends all other access.
 func (s *server) admitPeers(ctx context.Context, c *session) error {
 	addresses := s.AdmittedAddresses(s.Peers...)
 	if len(addresses) == 0 { // the group is being removed
 		return nil
 	}
-	secured := s.IsSecured()
-	lines := admissionLines(addresses, secured || c.settings.On("ssl"))
-	if secured {
-		lines = append(lines, rejectLine)
-	}
-	err := s.editHBA(ctx, c.layout, func(text string) string { return withFirstLines(text, lines, secured) })
+	lines := append(admissionLines(addresses, s.IsSecured() || c.settings.On("ssl")), rejectLine)
+	err := s.editHBA(ctx, c.layout, func(text string) string { return withFirstLines(text, lines) })
 	s.hbaFailure.Store(&err)
-	if err != nil || !secured {
+	if err != nil {
 		return err
 	}
 

@@ -50,6 +50,7 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 			File:    file,
 			Line:    pgconf.FormatLine(rule.name, rule.value),
 			Restart: rule.restart,
+			Opens:   rule.name == "listen_addresses",
 			Code:    rule.code,
 		}
 		if rule.name == "ssl" {
@@ -129,24 +130,6 @@ func (s *server) rules(set pgconf.Settings, checksums bool) []settingRule {
 // weakCommits reports whether a commit returns before a replica has it on disk.
 func weakCommits(s pgconf.Settings) bool {
 	return s.Off("synchronous_commit") || s.IsOneOf("synchronous_commit", "local", "remote_write")
-}
-
-// listensOnAllLinks reports whether the server listens on all of this node's links.
-func (s *server) listensOnAllLinks(set pgconf.Settings) bool {
-	listed := strings.FieldsFunc(set["listen_addresses"].Value, func(r rune) bool { return r == ',' || r == ' ' })
-	for _, p := range s.Peers {
-		for _, a := range p.Addresses {
-			wildcard := "::"
-			if a.Is4() {
-				wildcard = "0.0.0.0"
-			}
-			covers := func(entry string) bool { return entry == "*" || entry == wildcard || entry == a.String() }
-			if p.Node == s.Node && !slices.ContainsFunc(listed, covers) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // checkStartConf checks start.conf, by which Debian starts a server at boot even if its unit is disabled.

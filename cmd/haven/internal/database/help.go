@@ -21,6 +21,9 @@ server if a setting requires that. It asks for confirmation if the restart would
 empty tables or stop other groups. On the other nodes, "haven database copy"
 includes this step.
 
+A server that the other nodes cannot reach yet is opened only to the networks of
+the cluster and of its virtual IPs.
+
 The command also works if the group is so far only in this node's haven.toml,
 and has not been applied.
 
