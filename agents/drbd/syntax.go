@@ -12,6 +12,8 @@ import (
 type statement struct {
 	words []string
 	block []statement
+	// begin and end are the offsets of its first byte, and of the byte after its semicolon or closing brace.
+	begin, end int
 }
 
 func (s *statement) word(i int) string {
@@ -25,6 +27,7 @@ func (s *statement) word(i int) string {
 type token struct {
 	text   string
 	quoted bool
+	offset int // in the text
 }
 
 func (t token) is(mark string) bool { return !t.quoted && t.text == mark }
@@ -37,13 +40,14 @@ var (
 
 func tokenize(text string) []token {
 	var all []token
-	for _, match := range tokenPattern.FindAllString(text, -1) {
+	for _, at := range tokenPattern.FindAllStringIndex(text, -1) {
+		match := text[at[0]:at[1]]
 		switch match[0] {
 		case '#':
 		case '"':
-			all = append(all, token{text: escapePattern.ReplaceAllString(match[1:len(match)-1], "$1"), quoted: true})
+			all = append(all, token{text: escapePattern.ReplaceAllString(match[1:len(match)-1], "$1"), quoted: true, offset: at[0]})
 		default:
-			all = append(all, token{text: match})
+			all = append(all, token{text: match, offset: at[0]})
 		}
 	}
 	return all
@@ -56,21 +60,26 @@ const maxDepth = 16
 func parseStatements(text string) []statement {
 	open := []statement{{}} // the whole text, and the blocks that have not ended yet
 	var words []string
+	var begin int
 	for _, t := range tokenize(text) {
 		last := len(open) - 1
+		if len(words) == 0 {
+			begin = t.offset
+		}
 		switch {
 		case t.is("{") && last == maxDepth, t.is("}") && (last == 0 || len(words) > 0):
 			return nil
 		case t.is("{"):
-			open = append(open, statement{words: words, block: []statement{}})
+			open = append(open, statement{words: words, block: []statement{}, begin: begin})
 			words = nil
 		case t.is("}"):
+			open[last].end = t.offset + 1
 			open[last-1].block = append(open[last-1].block, open[last])
 			open = open[:last]
 		case !t.is(";"):
 			words = append(words, t.text)
 		case len(words) > 0:
-			open[last].block = append(open[last].block, statement{words: words})
+			open[last].block = append(open[last].block, statement{words: words, begin: begin, end: t.offset + 1})
 			words = nil
 		}
 	}

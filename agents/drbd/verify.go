@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,10 +107,27 @@ func (v *verifier) checkUsageCount() {
 
 // checkBootUnit warns if DRBD connects without the cluster's permission.
 func (v *verifier) checkBootUnit() {
-	links, _ := filepath.Glob(v.kernel.path("/etc/systemd/system/*.wants/drbd.service")) // the pattern is valid
-	if len(links) > 0 {
-		v.warn("drbd.service", "drbd.service is enabled, so DRBD connects a machine that was restored from a backup before Haven "+
-			"can notice the restore, and may overwrite newer data: run systemctl disable drbd.service")
+	const risk = "drbd.service is enabled, so DRBD connects a machine that was restored from a backup before Haven " +
+		"can notice the restore, and may overwrite newer data: "
+	switch {
+	case !v.kernel.startsAtBoot():
+	case v.conf.isAllManaged(v.cluster, v.kernel.hostname()):
+		v.add(CodeUnsafeSetup, "drbd.service", risk+"run haven doctor --yes to disable it")
+	default:
+		v.warn("drbd.service", risk+"bring up the resources that no group uses in another way, and run systemctl disable drbd.service")
+	}
+}
+
+// checkSuppliedPolicy warns if drbdadm adjust would remove the policy that Haven supplies.
+func (v *verifier) checkSuppliedPolicy(r *ConfResource) {
+	const risk = "%s: resource %s lacks fencing resource-and-stonith, so a failover just after drbdadm adjust can lose writes: "
+	switch {
+	case !r.losesPolicy() || len(v.group.Nodes) < 2:
+	case r.hasOwnHandler():
+		v.warn("policy", risk+`set it in %s, and write fence-peer "/usr/bin/haven drbd fence-peer" in place of your handler`,
+			r.position(), r.Name, v.fencingSection())
+	default:
+		v.add(CodeUnsafeSetup, "policy", risk+"run haven doctor --yes to write that policy and Haven's handler into the file", r.position(), r.Name)
 	}
 }
 
@@ -131,7 +147,9 @@ func (v *verifier) checkResources() {
 		v.volume = name
 		v.checkHosts(&r)
 		v.checkReplicas(&r)
-		if !v.isSupplied() {
+		if v.isSupplied() {
+			v.checkSuppliedPolicy(&r)
+		} else {
 			v.checkFencing(&r)
 		}
 		v.checkHandlers(&r)

@@ -95,7 +95,7 @@ func TestVerify(t *testing.T) {
 			want: "fencing resource-and-stonith without a fence-peer handler", supplied: true},
 		{name: "handler without a policy", old: "fencing resource-and-stonith;",
 			want: "has a fence-peer handler, but no fencing policy, so the handler is never called", supplied: true},
-		{name: "writes that only one has", old: "resource-and-stonith", new: "resource-only"},
+		{name: "writes that only one has", old: "resource-and-stonith", new: "resource-only", want: "run haven doctor --yes to write that policy"},
 		{name: "policy of DRBD 9", old: "disk { fencing resource-and-stonith; on-io-error detach; }\n	net {", new: "net { fencing resource-and-stonith;"},
 		{name: "pacemaker's", old: "/usr/bin/haven drbd fence-peer",
 			new: "/usr/lib/drbd/crm-fence-peer.sh", want: "asks Pacemaker, which does not run here", supplied: true},
@@ -133,6 +133,7 @@ func TestVerify(t *testing.T) {
 		h.put("/etc/drbd.conf", strings.Replace(good, c.old, c.new, 1), 0o644)
 		got := verified(t, h, pairOf("n1", "n2"), c.line)
 		if c.supplied {
+			got = slices.DeleteFunc(got, func(text string) bool { return strings.Contains(text, "just after drbdadm adjust") })
 			if len(got) > 0 {
 				t.Errorf("%s, which Haven supplies: %s", c.name, strings.Join(got, "\n"))
 			}

@@ -186,6 +186,10 @@ func (n fakeNode) isBlank(_ context.Context, _ string, size int64) (bool, error)
 	return !hasData || at >= size, n.readErr
 }
 
+func (fakeNode) correct(context.Context, *config.Cluster, Correction) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+
 func (n fakeNode) perform(_ context.Context, _ string, _ *Copy, step Step) error {
 	time.Sleep(2 * replyTimeout) // on synctest's clock
 	n.mu.Lock()

@@ -19,7 +19,13 @@ func (s *Server) handle(ctx context.Context, call agents.PeerCall) (int, string,
 	if err := json.Unmarshal([]byte(call.Arg), &request); err != nil {
 		return 0, "", err
 	}
-	reply, err := s.Serve(ctx, request)
+	var reply Reply
+	var err error
+	if request.Correct != nil {
+		reply, err = s.correct(ctx, call.Cluster, *request.Correct)
+	} else {
+		reply, err = s.Serve(ctx, request)
+	}
 	if err != nil {
 		return 0, "", err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"haven/agents/drbd"
+	"haven/config"
 	"haven/internal/process"
 )
 
@@ -36,6 +37,8 @@ type Request struct {
 	ID string `json:"id,omitempty"`
 	// Seen is the observation on which the step was decided.
 	Seen Copy `json:"seen,omitzero"`
+	// Correct, if set, replaces all other fields.
+	Correct *Correction `json:"correct,omitempty"`
 }
 
 // Reply answers a Request. It is the zero value for a step that has succeeded.
@@ -44,6 +47,8 @@ type Reply struct {
 	Blank   bool `json:"blank,omitempty"`   // the answer to CheckBlank
 	Running bool `json:"running,omitempty"` // the step has not ended yet
 	Changed bool `json:"changed,omitempty"` // the node differs from Seen, and must be observed again
+	// Corrected is the answer to Correct: a sentence for each change.
+	Corrected []string `json:"corrected,omitempty"`
 }
 
 func (r *Request) check() error {
@@ -72,6 +77,7 @@ type machine interface {
 	lock(ctx context.Context, resource string) (unlock func(), err error)
 	observe(ctx context.Context, resource, disk string) (Copy, error)
 	perform(ctx context.Context, resource string, c *Copy, step Step) error
+	correct(ctx context.Context, cluster *config.Cluster, c Correction) (changes []string, err error)
 }
 
 // Server answers the requests for one node, and takes one step at a time. It is safe for concurrent use.
@@ -128,11 +134,9 @@ func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 		}
 		return Reply{Blank: blank}, nil
 	}
-	var j *job
-	select {
-	case j = <-s.latest:
-	case <-ctx.Done():
-		return Reply{}, fmt.Errorf("an earlier request is hung, perhaps on a disk: %w", context.Cause(ctx))
+	j, err := s.lock(ctx)
+	if err != nil {
+		return Reply{}, err
 	}
 	if r.Step.Action == "" {
 		defer func() { s.latest <- j }()
@@ -160,6 +164,16 @@ func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 		return Reply{Changed: true}, nil
 	}
 	return Reply{}, j.err
+}
+
+// lock returns the latest job. Sending a job to Server.latest unlocks the server.
+func (s *Server) lock(ctx context.Context) (*job, error) {
+	select {
+	case j := <-s.latest:
+		return j, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("an earlier request is hung, perhaps on a disk: %w", context.Cause(ctx))
+	}
 }
 
 func (s *Server) observe(ctx context.Context, latest *job, r Request) (Copy, error) {

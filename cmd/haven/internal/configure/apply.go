@@ -155,7 +155,7 @@ func (ap *applier) reloadOwnFile(ctx context.Context, unedited bool) error {
 	if !ap.env.JSON {
 		printWarnings(ap.env, r.Warnings)
 	}
-	return ap.finish(result)
+	return ap.finish(ctx, result)
 }
 
 // applyAndFinish applies a request, waits for its effect on the groups, and prints the result.
@@ -165,7 +165,7 @@ func (ap *applier) applyAndFinish(ctx context.Context, request control.ApplyRequ
 	if err != nil {
 		return err
 	}
-	return ap.finish(ap.awaitEffects(ctx, result, affectedGroups(result)))
+	return ap.finish(ctx, ap.awaitEffects(ctx, result, affectedGroups(result)))
 }
 
 // codeChanged is the exit code of `configure apply --exit-code` after a change.
@@ -344,7 +344,7 @@ func (ap *applier) askYesNo(ctx context.Context, question string) (bool, error) 
 }
 
 // finish prints the final result, and returns the command's exit code.
-func (ap *applier) finish(result control.Applied) error {
+func (ap *applier) finish(ctx context.Context, result control.Applied) error {
 	if err := printApplyResult(ap.env, result); err != nil || !result.Changed {
 		return err
 	}
@@ -354,6 +354,8 @@ func (ap *applier) finish(result control.Applied) error {
 			options = append(options, "--yes") // the digests limit the confirmation to what was shown
 		}
 		ap.progress("to apply exactly this: %s", ap.commandLine(options...))
+	} else {
+		ap.offerDRBDSetup(ctx, result)
 	}
 	if ap.exitCode {
 		return cli.ExitCode(codeChanged)

@@ -127,7 +127,7 @@ func (ap *applier) editInteractively(ctx context.Context, resume string) error {
 		_ = os.Remove(d.path) // at worst the next edit mentions the draft
 	}
 	if err == nil {
-		err = ap.finish(ap.awaitEffects(ctx, result, affectedGroups(result)))
+		err = ap.finish(ctx, ap.awaitEffects(ctx, result, affectedGroups(result)))
 	}
 	if !isSaved {
 		return err

@@ -104,9 +104,9 @@ func (ap *applier) editAndFinish(ctx context.Context, change editFunc, groups ..
 	}
 	if ap.change.Clone != "" {
 		groups = slices.DeleteFunc(groups, func(name string) bool { return removesGroup(result, name) })
-		return ap.finish(ap.awaitClone(ctx, ap.awaitEffects(ctx, result, groups)))
+		return ap.finish(ctx, ap.awaitClone(ctx, ap.awaitEffects(ctx, result, groups)))
 	}
-	return ap.finish(ap.awaitEffects(ctx, result, groups))
+	return ap.finish(ctx, ap.awaitEffects(ctx, result, groups))
 }
 
 // applyFinal waits until the groups have followed the first step of a change, whose result is first, and then applies
@@ -132,7 +132,7 @@ func (ap *applier) applyFinal(ctx context.Context, first control.Applied, groups
 		return err
 	}
 	if first.Code != api.CodeOK {
-		return ap.finish(first)
+		return ap.finish(ctx, first)
 	}
 	return nil
 }

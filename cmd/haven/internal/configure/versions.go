@@ -239,7 +239,7 @@ func (ap *applier) cancelPending(ctx context.Context, pending string, active api
 		}
 		result.Text += "\n" + discarded.Text
 	}
-	return ap.finish(result)
+	return ap.finish(ctx, result)
 }
 
 // membershipRisks names the nodes that a rollback adds or removes. A join or a leave makes a version too, which is easily overlooked.

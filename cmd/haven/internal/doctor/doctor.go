@@ -15,6 +15,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
 	"haven/cmd/haven/internal/configure"
+	"haven/cmd/haven/internal/drbdsetup"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
@@ -28,7 +29,8 @@ import (
 
 // Command returns the command "haven doctor".
 func Command(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var accepted bool
+	cmd := &cobra.Command{
 		Use:     "doctor",
 		Short:   "Check every node for common causes of outages",
 		Long:    doctorHelp,
@@ -45,12 +47,35 @@ func Command(env *cli.Env) *cobra.Command {
 				printDiagnoses(env, all, alone)
 				printRehearsalHint(cmd.Context(), env)
 			}
+			if !alone {
+				if err := offerCorrections(cmd.Context(), env, all, accepted); err != nil {
+					return err
+				}
+			}
 			if level := worstLevel(all); level != problem.OK {
 				return cli.ExitCode(int(level))
 			}
 			return nil
 		},
 	}
+	cmd.Flags().BoolVarP(&accepted, "yes", "y", false, "correct an unsafe setup of DRBD without asking")
+	return cmd
+}
+
+// offerCorrections offers to correct the setup of DRBD, and removes the findings that are corrected.
+func offerCorrections(ctx context.Context, env *cli.Env, all []control.Diagnosis, accepted bool) error {
+	var found []problem.Problem
+	for _, d := range all {
+		found = append(found, d.Findings...)
+	}
+	corrected, err := drbdsetup.Offer(ctx, env, env.Dial(), found, accepted)
+	if !corrected {
+		return err
+	}
+	for i := range all {
+		all[i].Findings = slices.DeleteFunc(all[i].Findings, drbdsetup.IsCorrectable)
+	}
+	return nil
 }
 
 // printWatchdogs says which watchdogs are armed. softdog is no finding: many machines have nothing better.

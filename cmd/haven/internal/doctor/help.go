@@ -23,8 +23,9 @@ one node, after the preflight.
 Exit codes: 0 the migration can continue (possibly with warnings), 2 it would
 take a service down.`
 
-const doctorHelp = `Looks for common causes of outages on every node, and changes nothing. It prints
-each finding with its impact and a fix.
+const doctorHelp = `Looks for common causes of outages on every node, and prints each finding with
+its impact and a fix. If the setup of DRBD can lose writes, the command offers
+to correct it. It changes nothing else.
 
 The command checks the network, the clock and stalls of the daemon. It
 looks for other cluster managers, for programs that remove addresses,

@@ -2,7 +2,6 @@ package drbd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"haven/agents/drbd/volume"
 	"haven/cluster/api"
 	"haven/cmd/haven/internal/cli"
+	"haven/cmd/haven/internal/drbdsetup"
 	"haven/config"
 	"haven/control"
 	"haven/internal/phrase"
@@ -94,17 +94,8 @@ func (s *session) printf(format string, a ...any) {
 	s.env.Printf(format, a...)
 }
 
-func (s *session) call(ctx context.Context, node string, r volume.Request) (reply volume.Reply, err error) {
-	request, err := json.Marshal(r)
-	if err != nil {
-		return reply, err
-	}
-	answer, err := s.client.Volume(ctx, control.VolumeRequest{Node: node, Request: request})
-	if err != nil {
-		return reply, err
-	}
-	err = json.Unmarshal(answer, &reply)
-	return reply, err
+func (s *session) call(ctx context.Context, node string, r volume.Request) (volume.Reply, error) {
+	return drbdsetup.Call(ctx, s.client, node, r)
 }
 
 func (s *session) confirm(ctx context.Context, questions []volume.Overwrite) error {
