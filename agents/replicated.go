@@ -39,7 +39,9 @@ type KeptCopy struct {
 	Newest string
 	Frozen bool // the group is unmanaged or in maintenance
 	Permit Permit
-	Log    *slog.Logger
+	// Resample has CopyState and then KeepCopies called at once. It does not block, and may be kept for later use.
+	Resample func()
+	Log      *slog.Logger
 }
 
 // Connection says whether a copy may be connected to the other copy. The values equal those of replication.Connection,
@@ -80,6 +82,8 @@ type CopyState struct {
 	Stale bool `json:"stale,omitempty"`
 	// ThroughPeer qualifies Unfit: this node has no disk, but could serve the data of its connected peer.
 	ThroughPeer bool `json:"through_peer,omitempty"`
+	// Suspended means that the resource runs on this node, but that its I/O waits, because no complete copy can be reached.
+	Suspended bool `json:"suspended,omitempty"`
 	// Unprotected says why a failover from or to this node may lose acknowledged writes, or is empty.
 	Unprotected string `json:"unprotected,omitempty"`
 	// Sole is the reason why no other node could take over now; empty if one could.

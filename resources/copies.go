@@ -38,6 +38,7 @@ func (m *Manager) reportCopies(ctx context.Context, v View, sampled chan struct{
 
 		wait := copyInterval
 		sample := m.sample.Load()
+		isUrgent := m.sampleIsUrgent.Swap(false)
 		for _, g := range replicated {
 			for _, r := range g.Resources {
 				s, ok := m.copyState(ctx, g.Name, r)
@@ -67,6 +68,9 @@ func (m *Manager) reportCopies(ctx context.Context, v View, sampled chan struct{
 
 		if seen != nil {
 			wakeUp(sampled)
+		}
+		if isUrgent { // only now, or the keeper could get the previous sample, and pause again
+			wakeUp(m.keepNow)
 		}
 
 		var again <-chan time.Time
@@ -100,6 +104,12 @@ func (m *Manager) awaitCopyReport(ctx context.Context, v View, seen *config.Clus
 // SampleCopies triggers a report of all copies. The reports that begin after this call carry the number.
 func (m *Manager) SampleCopies(number int64) {
 	m.sample.Store(number)
+	wakeUp(m.sampleNow)
+}
+
+// resampleCopies is agents.KeptCopy.Resample.
+func (m *Manager) resampleCopies() {
+	m.sampleIsUrgent.Store(true)
 	wakeUp(m.sampleNow)
 }
 

@@ -94,6 +94,7 @@ func (m *Manager) keptCopies(v View, keeper agents.CopyKeeper) (all []*agents.Ke
 				Resource: r, Cluster: c, Definition: &g, Node: node, Log: m.options.Log,
 				Peers:  slices.DeleteFunc(slices.Clone(g.Nodes), func(n string) bool { return n == node }),
 				Newest: v.NewestCopy(g.Name, r.Name), Frozen: v.Frozen(g.Name), Permit: m.permitOf(r),
+				Resample: m.resampleCopies,
 			})
 		}
 	}

@@ -84,7 +84,9 @@ type Manager struct {
 	sampleNow chan struct{} // signals a new sample number
 
 	connections sync.Map      // replication.Connection by storage name; see PermitConnection
-	keepNow     chan struct{} // signals a change of connections
+	keepNow     chan struct{} // signals a change of connections, or an urgent sample
+
+	sampleIsUrgent atomic.Bool // the keepers must get the next sample at once
 
 	mu            sync.Mutex
 	networkWatch  networkWatch

@@ -215,7 +215,7 @@ func TestVersion9ComesUpWithItsPeer(t *testing.T) {
 func TestEnabledBootUnitIsReported(t *testing.T) {
 	h := newHost(t, "")
 	isReported := func() bool {
-		return strings.Contains(strings.Join(verified(t, h, pairOf("n1", "n2"), "drbddisk::r0"), "\n"), "systemctl disable drbd.service")
+		return strings.Contains(strings.Join(verified(t, h, pairOf("n1", "n2"), "drbddisk::r0"), "\n"), "drbd.service is enabled")
 	}
 	before := isReported()
 	h.put("/etc/systemd/system/multi-user.target.wants/drbd.service", "", 0o644)

@@ -51,6 +51,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		out.Rank = max(out.Rank, s.Rank)
 		out.PeerUpToDate = out.PeerUpToDate && s.PeerUpToDate
 		out.ServesPeer = out.ServesPeer || s.ServesPeer
+		out.Suspended = out.Suspended || s.Suspended
 		if load := a.loads.measure(k, &all[i]); load.Latency > out.Latency {
 			out.Latency = load.Latency
 			out.Disconnect = disconnectCommand(&all[i], load)
@@ -93,6 +94,7 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		return p.Connected() && p.Role == primary && diskStateRank(p.diskState()) >= diskStateRank(Inconsistent)
 	})
 	if s.Primary() {
+		out.Suspended = s.waitsForData()
 		switch {
 		case s.hasLostDisk():
 			out.Unfit = fmt.Sprintf("this node has lost its disk (%s)", s.diskState())

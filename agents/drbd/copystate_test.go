@@ -30,9 +30,9 @@ func TestCopyOfAPrimary(t *testing.T) {
 		"frozen beside a failed disk": {suspended(primaryWith(UpToDate, "Connected", Established, Diskless)), false, true, agents.Soft},
 		"its disk has failed":         {primaryWith(Diskless, "Connected", Established, UpToDate), true, false, agents.Soft},
 		"waits for the only disk":     {suspended(primaryWith(Diskless, "Connecting", "Off", "DUnknown")), true, false, agents.Soft},
-		"the only copy has failed":    {suspended(primaryWith(Diskless, "Connecting", "Off", Outdated)), true, false, agents.Failed},
+		"the only copy has failed":    {suspended(primaryWith(Diskless, "Connecting", "Off", Outdated)), true, false, agents.Soft},
 		"returns errors":              {primaryWith(Diskless, "Connecting", "Off", "DUnknown"), true, false, agents.Failed},
-		"both disks have failed":      {suspended(primaryWith(Diskless, "Connected", Established, Diskless)), true, false, agents.Failed},
+		"both disks have failed":      {suspended(primaryWith(Diskless, "Connected", Established, Diskless)), true, false, agents.Soft},
 	} {
 		state := c.status.CopyState(true)
 		if (state.Unfit != "") != c.unfit || (state.Sole != "") != c.sole {

@@ -40,20 +40,11 @@ func (s *Status) primaryProblems() (agents.Outcome, []problem.Problem) {
 	var all []problem.Problem
 	switch disk := s.diskState(); {
 	case disk == UpToDate:
-	case !reachable && s.Suspended != "" && slices.ContainsFunc(s.Peers, mayReturnWithData):
-		// The clients continue when the peer returns, whereas a restart would hang, and could not promote this node again.
-		all = append(all, problem.Problem{
-			Code:     codeDisk,
-			Headline: fmt.Sprintf("this node's disk is %s and no peer is connected", disk),
-			Impact:   "all reads and writes wait for " + s.peerNames(),
-		})
+	case s.waitsForData():
+		// The clients continue when a complete copy is back, whereas a stop would hang, and no node could be promoted.
+		return agents.Soft, []problem.Problem{s.noDataProblem()}
 	case !reachable:
-		return agents.Failed, []problem.Problem{{
-			Code:     codeDisk,
-			Headline: fmt.Sprintf("this node's disk is %s and no peer with good data is connected", disk),
-			Impact:   "nothing can be read or written",
-			Fix:      s.reattachFix(),
-		}}
+		return agents.Failed, []problem.Problem{s.noDataProblem()}
 	case s.hasLostDisk():
 		all = append(all, problem.Problem{
 			Code:     codeDisk,
@@ -88,6 +79,33 @@ func (s *Status) primaryProblems() (agents.Outcome, []problem.Problem) {
 	return agents.Running, nil
 }
 
+// waitsForData reports whether DRBD has suspended the I/O of a Primary that can reach no complete copy.
+func (s *Status) waitsForData() bool {
+	_, reachable := s.upToDatePeer()
+	return s.Primary() && s.diskState() != UpToDate && !reachable && s.Suspended != ""
+}
+
+// noDataProblem describes a Primary that can reach no complete copy. It never advises to resume the I/O, which would give
+// the clients errors.
+func (s *Status) noDataProblem() problem.Problem {
+	p := problem.Problem{
+		Code:     codeDisk,
+		Headline: fmt.Sprintf("this node's disk is %s and no peer with good data is connected", s.diskState()),
+		Impact:   "nothing can be read or written",
+		Fix:      s.reattachFix(),
+	}
+	if s.Suspended == "" {
+		return p
+	}
+	if slices.ContainsFunc(s.Peers, mayReturnWithData) {
+		p.Impact = "all reads and writes wait for " + s.peerNames()
+		p.Fix = "bring " + s.peerNames() + " and the replication link back"
+	}
+	const lastResort = "if the complete copy is lost for good, reset this node; haven status then shows what is left"
+	p.Fix = strings.TrimSpace(p.Fix + "\n" + lastResort)
+	return p
+}
+
 // mayReturnWithData reports whether a peer is away, and is not known to have outdated or incomplete data.
 func mayReturnWithData(p Peer) bool {
 	return !p.Connected() && p.diskState() != Outdated && p.diskState() != Inconsistent
@@ -98,8 +116,6 @@ func mayReturnWithData(p Peer) bool {
 func (s *Status) peerProblem(p *Peer) problem.Problem {
 	v, syncing := p.syncing()
 	switch {
-	case !p.Connected() && s.diskState() != UpToDate: // resuming the I/O would give the clients errors
-		return problem.Problem{Headline: p.notConnected(), Fix: "bring " + p.name() + " and the replication link back"}
 	case !p.Connected() && s.Suspended != "":
 		return problem.Problem{
 			Headline: p.notConnected(),

@@ -90,6 +90,9 @@ func (s *Status) logPrefixes() []string {
 	return prefixes
 }
 
+// maxLogRecord is the size of the longest record in /dev/kmsg, in bytes.
+const maxLogRecord = 8192
+
 // kernelLog reads the kernel's ring buffer from /dev/kmsg without blocking (Documentation/ABI/testing/dev-kmsg).
 // An os.File would wait for the next record.
 func (k *Kernel) kernelLog() ([]byte, error) {
@@ -100,7 +103,7 @@ func (k *Kernel) kernelLog() ([]byte, error) {
 	defer unix.Close(fd)
 
 	var all []byte
-	record := make([]byte, 8192)
+	record := make([]byte, maxLogRecord)
 	for len(all) < 4<<20 {
 		n, err := unix.Read(fd, record)
 		switch {

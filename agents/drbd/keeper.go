@@ -21,6 +21,7 @@ type keeper struct {
 	copies      sync.Map // *agents.KeptCopy by storage name
 	unprotected sync.Map // string by DRBD resource: why its writes are not protected
 	comparisons comparisons
+	disks       diskWatch
 
 	mu       sync.Mutex // guards the fields below, the ledger and the settings in the kernel
 	handler  handlerProgram
@@ -31,8 +32,12 @@ type keeper struct {
 // resources. It also records on this node that a copy lacks writes, and follows the permit to connect.
 func (a *Agent) KeepCopies(ctx context.Context, runner process.Runner, copies []*agents.KeptCopy) error {
 	k := &Kernel{Runner: runner, Root: a.Root}
+	if len(copies) == 0 {
+		a.keeper.disks.stop()
+	}
 	var errs []error
 	for _, kept := range copies {
+		a.keeper.disks.start(k, kept.Resample)
 		a.keeper.copies.Store(kept.Resource.StorageName(), kept)
 		for _, s := range a.keeper.sample(kept) {
 			errs = append(errs, k.trackFailedDisk(kept, &s), a.keeper.comparisons.observe(k, kept, &s))
@@ -56,6 +61,7 @@ func (a *Agent) KeepCopies(ctx context.Context, runner process.Runner, copies []
 
 // ReleaseCopies withdraws Haven's settings, except from a Primary that needs them until the next daemon runs.
 func (a *Agent) ReleaseCopies(ctx context.Context, runner process.Runner, unmanaged []config.Resource) error {
+	a.keeper.disks.stop()
 	k := &Kernel{Runner: runner, Root: a.Root}
 	return a.withSupplier(k, func(s *supplier) error {
 		var errs []error

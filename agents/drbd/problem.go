@@ -2,6 +2,14 @@ package drbd
 
 import "haven/problem"
 
+// CodeUnsafeSetup is the code of what Kernel.CorrectSetup corrects.
+var CodeUnsafeSetup = problem.Declare("drbd-setup-unsafe", problem.Kind{
+	Meaning: "DRBD is set up on a node in a way that can lose writes: `drbdadm adjust` would remove the fencing policy of a " +
+		"resource, or `drbd.service` connects the node before Haven has checked it for a restore.",
+	Advice: "Run `haven doctor --yes`, which writes the policy and Haven's handler into the resource file, and disables " +
+		"`drbd.service`. See [DRBD](../how-to/drbd.md#what-haven-supplies).",
+})
+
 // The codes of what haven drbd status reports.
 var (
 	codeDown = problem.Declare("drbd-down", problem.Kind{

@@ -120,6 +120,9 @@ type GroupStatus struct {
 	// SlowReplica is present if the disk of one replica holds up the group's writes. It is absent without contact with a
 	// coordinator.
 	SlowReplica *SlowReplica `json:"slow_replica,omitempty"`
+	// WaitsForData is true if the group runs, but all its reads and writes wait, because the owner can reach no complete
+	// copy of the data. It is absent without contact with a coordinator.
+	WaitsForData bool `json:"waits_for_data,omitempty"`
 	// Permanent means that the group's addresses stay on the owner even if the owner's daemon stops.
 	Permanent bool  `json:"permanent,omitempty"`
 	Bans      []Ban `json:"bans,omitempty"`

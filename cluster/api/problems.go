@@ -48,11 +48,12 @@ var (
 	})
 )
 
-// These are the codes of problems that package health declares and reports, and that Transition.Risks refers to.
+// These are the codes of problems that package health declares and reports, and that the core refers to.
 const (
 	ProblemCheckFailing   problem.Code = "check-failing"
 	ProblemCommitsWaiting problem.Code = "database-commits-waiting"
 	ProblemDeviceFailing  problem.Code = "fence-device-failing"
+	ProblemDiscarded      problem.Code = "changes-discarded"
 	ProblemDiskSlow       problem.Code = "disk-slow"
 	ProblemNoLink         problem.Code = "group-no-link"
 	ProblemResourceFailed problem.Code = "resource-failed"

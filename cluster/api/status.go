@@ -82,6 +82,9 @@ type Status struct {
 	Jobs []JobRun `json:"jobs,omitempty"`
 	// Acknowledgements lists the acknowledgements of problems, oldest first.
 	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
+	// Discarded lists each "node" that has lost commands or a configuration when it rejoined, until an operator
+	// acknowledges that.
+	Discarded []DiscardedChanges `json:"discarded,omitempty"`
 	// LastChange is the active version of the configuration, without its Changes and Text. It is zero on a witness.
 	LastChange ConfigVersion `json:"last_change,omitzero"`
 	// Pending is the digest of a configuration that is stored but not in force yet.

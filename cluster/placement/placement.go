@@ -86,6 +86,8 @@ type CopyState struct {
 	Stale bool `json:"o,omitempty"`
 	// ThroughPeer qualifies Unfit: this node has no disk, but could serve the data of its connected peer.
 	ThroughPeer bool `json:"t,omitempty"`
+	// Suspended means that the resource runs on this node, but that its I/O waits, because no complete copy can be reached.
+	Suspended bool `json:"z,omitempty"`
 	// Unprotected says why a failover from or to this node may lose acknowledged writes, or is empty.
 	Unprotected string `json:"e,omitempty"`
 	// Sole says why no other node could take over now, or is empty. While Sole is set, a request needs --force to move

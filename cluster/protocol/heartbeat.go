@@ -98,8 +98,7 @@ type Condition struct {
 	// Overruled means that this node has abandoned its lineage because the others have recovered from quorum loss without
 	// it. The node then has no claim to the groups that it still runs.
 	Overruled bool `json:"ov,omitempty"`
-	// Dropped lists the requests that were lost with the abandoned lineage. They go into the history of the surviving
-	// lineage.
+	// Dropped lists the requests in the log that this node has given up. Those that the cluster lacks go into its history.
 	Dropped          []api.Notice `json:"d,omitempty"`
 	AbandonedLineage string       `json:"f,omitempty"` // the name of the abandoned lineage
 	// FormerStorage has the records of replicated data in the abandoned lineage, until this node has joined.

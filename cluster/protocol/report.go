@@ -163,6 +163,7 @@ func (rep *GroupReport) MergeCopyState(name string, s CopyState) {
 		rep.CopyState.Unfit = name + ": " + s.Unfit
 		rep.CopyState.Stale = s.Stale
 	}
+	rep.CopyState.Suspended = rep.CopyState.Suspended || s.Suspended
 	rep.CopyState.Unprotected = cmp.Or(rep.CopyState.Unprotected, s.Unprotected)
 	if s.Latency > rep.CopyState.Latency {
 		rep.CopyState.Latency = s.Latency

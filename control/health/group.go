@@ -102,6 +102,10 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	if waits := a.assessStuckDisks(g); waits {
 		return
 	}
+	if g.WaitsForData && g.State == api.GroupRunning {
+		a.reportUnreachableData(g)
+		return
+	}
 	unmanaged, undo := a.unmanagedReason(g)
 	if unmanaged == "" && a.unadopted(g) {
 		return

@@ -100,6 +100,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessRelay()
 	a.assessPending()
 	a.subject = problem.Subject{}
+	a.assessDiscarded()
 	a.problems = append(a.problems, overdueReboots(s)...)
 	a.assessFailovers()
 	a.addRisks()

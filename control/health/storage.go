@@ -23,6 +23,30 @@ var replicaSlow = problem.Declare("replica-slow", problem.Kind{
 		"disk](../how-to/drbd.md#a-slow-disk).",
 })
 
+var dataUnreachable = problem.Declare("data-unreachable", problem.Kind{
+	Meaning: "The disk of a group's owner has failed or is incomplete, and no complete replica is connected. All reads and " +
+		"writes wait. Haven leaves the group running, because no other node could take over.",
+	Advice: "Bring a complete copy back, as `haven drbd status` on the owner says. The clients then continue.",
+})
+
+// reportUnreachableData reports a running group whose I/O waits for a complete copy of its data.
+func (a *assessment) reportUnreachableData(g api.GroupStatus) {
+	var reasons []string
+	for _, r := range g.Resources {
+		reasons = append(reasons, r.Reason)
+	}
+	a.report(problem.Problem{
+		Code:     dataUnreachable,
+		Node:     g.Owner,
+		Level:    problem.Crit,
+		Headline: headline("%s is DOWN: %s can reach no complete copy of its data", g.Name, g.Owner),
+		Plural:   "are DOWN: " + g.Owner + " can reach no complete copy of their data",
+		Cause:    lines(reasons...),
+		Impact:   "the clients wait until a complete copy is back",
+		Fix:      "for the steps, " + runOn(g.Owner, detailsCommand(g)),
+	})
+}
+
 // assessSlowReplica reports a replica that slows down all writes of a running group.
 func (a *assessment) assessSlowReplica(g api.GroupStatus) {
 	s := g.SlowReplica

@@ -165,6 +165,9 @@ func (hl *healer) raftIDRevoked(by string) {
 	} else {
 		m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
 			"this node's stored state no longer belongs to the cluster: moving it to a backup and rejoining")
+		if m.Formed() {
+			hl.keepRequests(m.Log.State.Requests())
+		}
 	}
 	m.restartEmpty(by)
 }
@@ -190,8 +193,8 @@ func (hl *healer) countRejoin(by string) bool {
 }
 
 // logDiverged rejoins after the majority has lost entries that are committed here, and has
-// replaced them. after is the last common entry.
-func (hl *healer) logDiverged(by string, after uint64) {
+// replaced them.
+func (hl *healer) logDiverged(by string) {
 	m := hl.member
 	if m.writePending() {
 		return // the leader will repeat the message
@@ -204,7 +207,7 @@ func (hl *healer) logDiverged(by string, after uint64) {
 			"moving this node's state to a backup and rejoining",
 		by)
 	if s, err := m.Log.StateAtEnd(func(*state.State) bool { return true }); err == nil {
-		hl.begin(m.Context, s, func(n api.Notice) bool { return n.Index > after })
+		hl.begin(m.Context, s)
 	}
 	m.restartEmpty(by)
 }
@@ -214,7 +217,7 @@ func (hl *healer) logDiverged(by string, after uint64) {
 type Rejoin struct {
 	rejoining     bool            // the winner has not decided yet about the groups that run here
 	Overruled     bool            // the winner has recovered from a lost majority, and keeps none of those groups
-	Dropped       []api.Notice    // requests that were lost with the lineage
+	Dropped       []api.Notice    // requests that may be lost with the lineage
 	OwnedAlone    map[string]bool // the groups that this node owned in the abandoned lineage, if this node was alone
 	Lineage       string          // the lineage that was given up, if this node was a voter in it
 	abandonedAt   time.Duration   // when the lineage was given up, on the Awake clock
@@ -228,13 +231,19 @@ func (m *Member) Rejoining() bool { return m.healer.rejoining }
 // value unless this node is Rejoining.
 func (m *Member) Rejoin() Rejoin { return m.healer.Rejoin }
 
-// begin records that the lineage of s is given up, and keeps its lost requests for the winner.
-func (h *Rejoin) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
+// begin records that the lineage of s is given up, and keeps its requests for the winner. Even those from before a fork
+// may be lost, because the winner may have been restored from a backup.
+func (h *Rejoin) begin(at *step.Context, s *state.State) {
 	h.rejoining = true
 	h.abandonedAt = at.Awake
 	h.abandonedWall = at.Now.Wall
-	for _, n := range s.History {
-		if n.Kind == api.NoticeRequest && lost(n) {
+	h.keepRequests(s.Requests())
+}
+
+// keepRequests remembers requests that the cluster may lack, until this node has joined.
+func (h *Rejoin) keepRequests(requests []api.Notice) {
+	for _, n := range requests {
+		if !slices.Contains(h.Dropped, n) {
 			h.Dropped = append(h.Dropped, n)
 		}
 	}
@@ -254,8 +263,7 @@ func (hl *healer) abandon(to string) {
 	if m.Log.State.IsVoter(m.Log.ID) { // a lineage can continue without a learner
 		hl.Lineage = m.identity.Lineage
 	}
-	forked := m.Log.State.ForkTimestamp()
-	hl.begin(m.Context, m.Log.State, func(n api.Notice) bool { return n.Timestamp >= forked })
+	hl.begin(m.Context, m.Log.State)
 	hl.OwnedAlone = map[string]bool{}
 	for name, g := range m.Log.State.Groups {
 		hl.OwnedAlone[name] = g.Owner == m.Self && m.Log.Alone()

@@ -91,9 +91,13 @@ func (l *Log) electAlone() (entries []protocol.Entry) {
 func (m *Member) finishReady(rd *raft.Ready) {
 	l := m.Log
 	if !raft.IsEmptySnap(rd.Snapshot) {
+		old := l.State
 		if err := l.restore(rd.Snapshot); err != nil {
 			m.Fatal("cannot read the coordinator's snapshot: " + err.Error())
 			return
+		}
+		if old != nil && !l.OfWitness() { // members that were restored may have replaced entries, and compacted their log since
+			m.healer.keepRequests(l.State.LostRequests(old.Requests()))
 		}
 		l.snapshotIndex = l.Applied
 		m.healer.abandoned = nil // the snapshot has replaced the abandoned log in the store

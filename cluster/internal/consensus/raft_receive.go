@@ -50,7 +50,7 @@ func (m *Member) handleRaft(msg *protocol.Message, late bool) {
 		m.Log.skipCommitted(in)
 	}
 	if m.Log.contradicts(in) {
-		m.healer.logDiverged(msg.From, in.GetIndex())
+		m.healer.logDiverged(msg.From)
 		return
 	}
 	m.Log.probeIfEntriesLost(in)

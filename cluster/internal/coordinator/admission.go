@@ -119,7 +119,8 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	r := &state.JoinRecord{
 		Node: node, Boot: p.boot, RunID: p.runID, Watchdog: p.Watchdog,
-		Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage, Former: p.FormerStorage,
+		Reason: node + " has joined", AbandonedLineage: p.AbandonedLineage, Former: p.FormerStorage,
+		Dropped: c.log.State.LostRequests(p.Dropped),
 	}
 	join := c.joinOf(node, p)
 	r.Hardware = p.Hardware
@@ -138,6 +139,9 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		return
 	}
 
+	if discarded, ok := r.Discarded(); ok {
+		c.proposeOnce(discarded) // first, because the node forgets its lost requests when it has joined
+	}
 	ad.findRestore(r, p)
 	c.proposeOnce(r)
 	ad.noteColdStart(node, ns, p)

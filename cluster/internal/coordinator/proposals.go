@@ -128,6 +128,8 @@ func subjectOf(record state.Record) string {
 		return "switchover " + r.Group
 	case *state.ForcedMoveRecord:
 		return "forced move " + r.Group
+	case *state.DiscardedRecord:
+		return "discarded " + r.Changes.Node
 	case *state.MarkRecord:
 		return "mark " + r.Node
 	case *state.MismatchRecord:

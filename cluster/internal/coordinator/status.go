@@ -23,6 +23,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	out.MayRunOn = c.unconfirmedHosts(g)
 	out.StuckDisks = c.stuckDisks(g)
 	out.SlowReplica = c.slowReplica(g)
+	out.WaitsForData = c.ownersReport(g).CopyState.Suspended
 	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
 	if g.Redefined() {
 		text := g.Owner + " has not received the new resource list yet"

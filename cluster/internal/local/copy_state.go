@@ -83,6 +83,7 @@ func (ln *Node) noteCopySample(lg *localGroup, lr *localResource, next copySampl
 	}
 	if next.CopyState != last.CopyState {
 		ln.logCopyChange(lg, lr, last.CopyState, next.CopyState)
+		ln.settleAfterSuspension(lg, last.CopyState, next.CopyState)
 		ln.InvalidateGroup(lg.name)
 	}
 }

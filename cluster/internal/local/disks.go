@@ -1,6 +1,7 @@
 package local
 
 import (
+	"slices"
 	"time"
 
 	"haven/cluster/api"
@@ -53,11 +54,19 @@ func (ln *Node) diskExplainsFailure(lg *localGroup) bool {
 	return lg.disk.Phase.LeavesIOWaiting() || !ln.Now.Reached(lg.disk.settlesAt)
 }
 
-// ignoresMonitor reports whether a stuck disk explains the outcome of a monitor. A stuck disk explains neither a
-// service that has exited nor a fault of a virtual IP.
+// ignoresMonitor reports whether a stuck disk or suspended storage explains the outcome of a monitor. Those explain neither
+// a service that has exited nor a fault of a virtual IP.
 func (ln *Node) ignoresMonitor(lg *localGroup, lr *localResource, outcome api.Outcome) bool {
 	unresponsive := outcome == api.Failed || outcome == api.Unhealthy || outcome == api.Unfinished
-	return unresponsive && !lr.def.PlainAddress() && ln.diskExplainsFailure(lg)
+	isSuspended := slices.ContainsFunc(lg.resources, func(storage *localResource) bool { return ln.copyOf(storage).Suspended })
+	return unresponsive && !lr.def.PlainAddress() && (isSuspended || ln.diskExplainsFailure(lg))
+}
+
+// settleAfterSuspension gives the services on storage that has resumed its I/O as much time to recover as after a stuck disk.
+func (ln *Node) settleAfterSuspension(lg *localGroup, last, next protocol.CopyState) {
+	if last.Suspended && !next.Suspended {
+		lg.disk.settlesAt = ln.Now.Add(diskSettleTime)
+	}
 }
 
 // awaitsDisk reports whether a stuck disk explains the failed probe of a resource, as after a restart of the daemon.

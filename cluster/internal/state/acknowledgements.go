@@ -18,6 +18,10 @@ func (s *State) acknowledge(req *appliedRequest) {
 	next := slices.DeleteFunc(slices.Clone(s.Acknowledgements), func(a api.Acknowledgement) bool { return named[a.Key] })
 	if req.Verb == api.RequestAcknowledge {
 		for _, a := range req.Acknowledgements {
+			// Discarded changes are in the past, so nothing but a lasting acknowledgement can end that problem.
+			if a.Code == api.ProblemDiscarded && a.Until == 0 && s.clearDiscarded(a.Node) {
+				continue
+			}
 			a.By = req.By
 			a.Timestamp = req.notice.Timestamp
 			next = append(next, a)

@@ -103,6 +103,7 @@ var recordTypes = map[string]reflect.Type{
 	"fenced":        reflect.TypeFor[FenceResultRecord](),
 	"cancel-fence":  reflect.TypeFor[CancelFenceRecord](),
 	"in":            reflect.TypeFor[JoinRecord](),
+	"discarded":     reflect.TypeFor[DiscardedRecord](),
 	"out":           reflect.TypeFor[LeaveRecord](),
 	"remove":        reflect.TypeFor[RemoveNodeRecord](),
 	"offline":       reflect.TypeFor[OfflineRecord](),

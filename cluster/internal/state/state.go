@@ -49,6 +49,8 @@ type State struct {
 
 	Acknowledgements []api.Acknowledgement `json:"acknowledgements,omitempty"` // replaced, never modified
 
+	Discarded []api.DiscardedChanges `json:"discarded,omitempty"` // at most one for each node; replaced, never modified
+
 	// Versions has the newest versions of the configuration, oldest first. The last is the active one; its text is Source.
 	Versions []api.ConfigVersion `json:"versions,omitempty"`
 

@@ -190,6 +190,7 @@ var translations = []struct {
 	{regexp.MustCompile(`^haven resource maintenance (\S+) off$`), "order NODE ready $1"},
 	{regexp.MustCompile(`^haven node ready --all$`), "order NODE ready"},
 	{regexp.MustCompile(`^haven node (ready|online) (\w+)$`), "order NODE $1 $2"},
+	{regexp.MustCompile(`^haven problem ack (changes-discarded) .*`), "order NODE ack $1"},
 	{regexp.MustCompile(`^haven database copy (\S+)$`), "database NODE $1 copy"},
 	{regexp.MustCompile(`^haven drbd resync (\S+) (\w+)$`), "drbd $2 $1 resync"},
 	{regexp.MustCompile(`^systemctl restart (proxy\d+)$`), "unit NODE $1 restarts"},

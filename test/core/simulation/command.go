@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // Do executes one command of a script. It returns an error if the command is
@@ -92,7 +93,7 @@ import (
 //	change NODE                             on a cluster at rest: a dry run, apply, and a wait for the change
 //	order NODE begin-job|end-job TIMER RUN  as the job of a timer does; the runs of a timer are numbered from 1
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
-//	                                        drain, disable, enable SERVER [DIRECTOR]; ack: all problems that NODE shows
+//	                                        drain, disable, enable SERVER [DIRECTOR]; ack [CODE]: the problems that NODE shows
 //	                                        stop-resource, start-resource, restart-resource GROUP RESOURCE
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|hang-all|unkillable|
 //	                         no-status|soft|unable|unanswered|short|late|always-running|address-taken|needs-earlier|dies=D|
@@ -475,7 +476,11 @@ func (c *command) request() error {
 		}
 	case api.RequestStopAll, api.RequestStartAll:
 	case api.RequestAcknowledge:
+		only := problem.Code(c.next())
 		for _, p := range health.Assess(*c.w.Status(n.name), nil).Problems {
+			if only != "" && p.Code != only {
+				continue
+			}
 			req.Acknowledgements = append(req.Acknowledgements, api.Acknowledgement{Key: p.Key(), Level: p.Level, Since: p.Since, GivenOn: n.name})
 		}
 	case api.RequestManage, api.RequestUnmanage:

@@ -146,6 +146,11 @@ func (c *volumeCopy) needsHandler() bool { return c.hasHandler() && c.peerDisk =
 
 func (c *volumeCopy) frozen() bool { return c.primary && c.needsHandler() && c.upToDate() }
 
+// lacksData reports whether a Primary can reach no complete copy. With Haven's settings, its I/O then waits.
+func (c *volumeCopy) lacksData() bool {
+	return c.primary && c.hasHandler() && !c.upToDate() && !(c.connected && c.peer.upToDate())
+}
+
 // blocked reports whether a Primary's writes wait, for a disk, for the handler or for a peer that is not given up yet.
 func (c *volumeCopy) blocked() bool {
 	waitsForPeer := c.primary && c.connected && (!c.v.replicating() || c.peer.diskHangs())
@@ -444,7 +449,7 @@ func (c *command) drbd() error {
 	case "heal":
 		own.v.linkCut = false
 	case "disk-error":
-		own.detached = true
+		own.failDisk()
 	case "new-disk":
 		own.erase()
 	case "resync":

@@ -23,11 +23,12 @@ const (
 type copyAgent struct {
 	latency time.Duration // a fault: a state is this old when the core gets it
 
-	contacted bool  // the copy has been connected or Primary
-	sample    int64 // of the newest SampleCopies
-	sampled   int64 // the same, when the state was last read
-	pending   *protocol.CopyReported
-	dueAt     time.Duration // of the pending report, or else of the next reading
+	contacted   bool  // the copy has been connected or Primary
+	sample      int64 // of the newest SampleCopies
+	sampled     int64 // the same, when the state was last read
+	faultLogged bool  // a disk has failed since the state was last read
+	pending     *protocol.CopyReported
+	dueAt       time.Duration // of the pending report, or else of the next reading
 }
 
 // status returns what the agent reads from the kernel.
@@ -63,6 +64,9 @@ func (c *volumeCopy) status() *drbd.Status {
 	if c.frozen() {
 		s.Suspended = "fencing"
 	}
+	if c.lacksData() {
+		s.Suspended = "no data"
+	}
 	return s
 }
 
@@ -82,7 +86,7 @@ func (c *volumeCopy) observeContact() bool {
 // report reads the copy's state when that is due, and delivers it at a later tick.
 func (c *volumeCopy) report() {
 	a, now := &c.agent, c.v.w.now
-	asked := a.pending == nil && a.sample != a.sampled
+	asked := a.pending == nil && (a.sample != a.sampled || a.faultLogged)
 	if !c.n.responsive() || now < a.dueAt && !asked {
 		return
 	}
@@ -98,12 +102,19 @@ func (c *volumeCopy) report() {
 		return
 	}
 	a.sampled = a.sample
+	a.faultLogged = false
 	if _, r, found := drbd.GroupOf(c.n.activeConfig(), c.v.name); found {
 		state := protocol.CopyState(c.status().CopyState(c.observeContact()))
 		state.Blank = c.standAlone && c.disk == diskInconsistent && c.data.isEmpty() && c.untracked.isEmpty()
 		a.pending = &protocol.CopyReported{Storage: r.StorageName(), CopyState: state, Sample: a.sample}
 		a.dueAt = now + a.latency
 	}
+}
+
+// failDisk detaches the disk for an error. The agent reads that in the kernel log, and takes a sample at once.
+func (c *volumeCopy) failDisk() {
+	c.detached = true
+	c.agent.faultLogged = true
 }
 
 // keep is the agent's KeepCopies.
