@@ -366,10 +366,22 @@ func anyCopyFix(s api.Status, g api.GroupStatus) string {
 	if primary := g.Database.Primary; refusedForData(g, primary) && !lacksWrites(g, primary) {
 		hint = forceMoveHint(g, primary)
 	}
-	if hint != "" {
-		return lines("bring the node with the newest data back online", hint)
+	switch {
+	case hint == "":
+		return "bring a node that has the data back online, or restore a backup"
+	case onlyALostMachineIsMissing(s, g):
+		return lines("if you still have the disks of "+g.Database.Primary+", save the newest writes from them", hint)
 	}
-	return "bring a node that has the data back online, or restore a backup"
+	return lines("bring the node with the newest data back online", hint)
+}
+
+// onlyALostMachineIsMissing reports whether the last primary's machine was replaced or restored, and all nodes of the
+// group are online. No node is left to wait for then.
+func onlyALostMachineIsMissing(s api.Status, g api.GroupStatus) bool {
+	return g.Database.Primary != "" && !slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool {
+		n, _ := s.FindNode(x.Node)
+		return x.Node == g.Database.Primary || !n.IsPresent()
+	})
 }
 
 // candidateFix returns the remedy that makes the last primary, or a replica that is in sync, fit for a promotion.

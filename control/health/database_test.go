@@ -136,6 +136,11 @@ func TestDatabase(t *testing.T) {
 		"the primary's machine is replaced": {newTrio(withoutPrimary, func(x *trio) {
 			x.n1.Empty, x.n2.Empty, x.g.Database.Primary = true, true, "the old n1"
 		}),
+			"CRIT db is DOWN: n2 is older; n3 is older | if you still have the disks of the old n1, save the newest writes from them" +
+				force + "n3 --force", "failed"},
+		"the primary's machine is restored, and a replica is away": {newTrio(withoutPrimary, func(x *trio) {
+			x.n1.Empty, x.g.Database.Primary, x.Nodes[1].State = true, "n1 before its restore", api.NodeLeft
+		}),
 			"CRIT db is DOWN: n2 is older; n3 is older | bring the node with the newest data back online" + force + "n3 --force", "failed"},
 		"never started": {newTrio(withoutPrimary, func(x *trio) { x.g.Database.Primary = ""; x.against("n1", placement.ReasonOlder) }),
 			"CRIT db is DOWN: n2 is older; n3 is older; n1 is older | on n1: " + log + "n1", "failed"},
