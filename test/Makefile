@@ -212,8 +212,8 @@ chaos-databases: build ../bin/chaos-databases $(if $(strip $(RELEASE)),releases)
 		-only '$(strip $(ONLY))' -nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) \
 		$(addprefix -from=,$(RELEASE)) -database
 
-chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=26 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
-	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,26) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
+chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=29 faults to NFS in the kernel lab, as root (ONLY=kind, STORAGE=shared, MODULES=dir)
+	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,29) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
 		-storage $(strip $(STORAGE)) $(addprefix -compare=,$(COMPARE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
 packet-loss: build ../bin/play ## run real daemons at 20 % packet loss, with and without a witness: 20 minutes

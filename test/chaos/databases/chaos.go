@@ -13,7 +13,7 @@ import (
 	"haven/test/chaos/campaign"
 )
 
-var chaosFaults = slices.Concat(faults, dataFaults, promotionFaults)
+var chaosFaults = slices.Concat(faults, dataFaults, promotionFaults, restoreFaults)
 
 // chaos divides the faults among one cluster for each number of nodes.
 func chaos(ctx context.Context, o options, e *engine) error {

@@ -13,6 +13,9 @@ type engine struct {
 
 	packages []string // of Debian; engines with the same list share a root tree
 
+	// forgetsReceived says that a replica discards at a restart what it has received, but not applied.
+	forgetsReceived bool
+
 	archives bool // its transaction log is archived; otherwise a backup is a snapshot
 
 	login func(context.Context, net.Conn) (session, error)
@@ -78,7 +81,7 @@ const mySQLChecksums = `select sum(crc32(concat_ws(',', id, owner, revision, tit
 	union all select sum(n) from numbers union all select sum(n) from numbers_in_tablespace`
 
 var mariadb = engine{
-	name: "mariadb", unit: "mariadb", port: 3306,
+	name: "mariadb", unit: "mariadb", port: 3306, forgetsReceived: true,
 	packages:  debianServers,
 	login:     loginMariaDB,
 	inserts:   sqlInserts,
@@ -100,7 +103,7 @@ var mariadb = engine{
 }
 
 var mySQL = engine{
-	name: "mysql", unit: "mysqld", port: 3306,
+	name: "mysql", unit: "mysqld", port: 3306, forgetsReceived: true,
 	login:     loginMariaDB,
 	inserts:   sqlInserts,
 	list:      sqlList,

@@ -151,7 +151,7 @@ const (
 func (h *haven) firstFix(node string, p problem.Problem) []remedy.Command {
 	if p.Code != volatileTables {
 		first, rest, _ := strings.Cut(p.Fix, "\n")
-		if strings.Contains(first, displayStep) {
+		if strings.Contains(first, displayStep) || p.Code == api.ProblemDiscarded { // those first steps are for a person
 			first, _, _ = strings.Cut(rest, "\n")
 		}
 		return remedy.Commands(node, p.OneLine(), first)

@@ -28,7 +28,7 @@ func (t *faultRun) failWhileAlone() {
 }
 
 // followLastResort runs the last resort of the status, unless a replica takes over without it. The old primary must be
-// off. The new one may lack only those acknowledged rows that no replica had.
+// off or restored. The new one may lack only those acknowledged rows that no replica had.
 func (t *faultRun) followLastResort() {
 	began := time.Now()
 	hasPrimary := func() bool { return t.acceptedWrite(began, func(w write) bool { return w.to != virtualIP }) }
@@ -75,11 +75,15 @@ func (t *faultRun) compareLoss(lost, unavoidable []write) {
 	})
 }
 
-// lastResort returns the commands of the line in a fix that forces a move, or nil.
+// lastResort returns the commands of the line in a fix that forces a move, or nil. Like a careful operator, it waits
+// while the status says that the position of a server is unknown.
 func (t *faultRun) lastResort() []remedy.Command {
 	node := t.replicas[0]
 	r, _ := t.manager.(*haven).report(t.ctx, node) // a daemon that does not answer names none
 	for _, p := range r.Health.Problems {
+		if strings.Contains(p.Fix, "is unknown") {
+			continue
+		}
 		for line := range strings.SplitSeq(p.Fix, "\n") {
 			commands := remedy.Commands(node, p.OneLine(), line)
 			if slices.ContainsFunc(commands, func(c remedy.Command) bool { return c.Kind() == "haven resource move db --force" }) {

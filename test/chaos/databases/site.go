@@ -50,6 +50,8 @@ type site struct {
 	samples []int64 // the digests of the rows that never change, as the first primary had them
 	log     *campaign.Log
 	since   time.Time // when the present fault began
+
+	snapshots campaign.Snapshots
 }
 
 // topology is two nodes and a witness, or three nodes. Either has a client.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,9 +33,11 @@ type cluster struct {
 	handedOver bool      // the locks have changed hands since the last fault
 	stalls     stalls
 	misses     []error // see failAtEnd
+	snapshots  campaign.Snapshots
 
 	// Of the present fault:
 	faultName string
+	random    *rand.Rand
 	mayBeOff  map[string]bool // any other host that goes off is a violation
 	operator  remedy.Operator
 	notes     []string // for its line of the output
@@ -77,6 +80,7 @@ func (c *cluster) Next(step int) campaign.Fault {
 	c.mayBeOff = map[string]bool{}
 	c.operator = remedy.Operator{Delay: operatorDelay}
 	c.notes = nil
+	c.random = rand.New(rand.NewPCG(c.trial.Seed, uint64(step)))
 	c.handedOver = false
 	next := c.deck.At(c.trial.Seed, step)
 	c.faultName = next.name

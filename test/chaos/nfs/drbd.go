@@ -40,6 +40,9 @@ var drbdStorage = storage{
 		{"suspend-standby", suspendedVolume(backingMapper).onStandby, mustStay},
 		{"slow-owner", (*cluster).slowOwner, mustStay},
 		{"slow-standby", (*cluster).slowStandby, mustStay},
+		{"revert-owner", (*cluster).revertOwner, mayMove},
+		{"revert-standby", (*cluster).revertStandby, mayMove},
+		{"revert-after-blackout", (*cluster).revertAfterBlackout, mayMove},
 	},
 }
 

@@ -115,11 +115,16 @@ func (c *cluster) stall(ctx context.Context, hosts ...string) error {
 	return onEach(hosts, func(host string) error { return c.machine(host).Freeze(ctx, stallTime) })
 }
 
-// resume ends a pause, and corrects the host's clock, as NTP would. Until then the status warns of it.
+// resume ends a pause, and corrects the host's clock.
 func (c *cluster) resume(ctx context.Context, host string) error {
 	if err := c.hosts[host].Resume(); err != nil {
 		return err
 	}
+	return c.correctClock(ctx, host)
+}
+
+// correctClock does what NTP would do after a pause. Until then the status warns of the clock.
+func (c *cluster) correctClock(ctx context.Context, host string) error {
 	err := c.run(ctx, host, fmt.Sprint("date --set @", time.Now().Unix()))
 	if err != nil && !errors.Is(err, scenario.ErrOff) {
 		return err

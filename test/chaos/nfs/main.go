@@ -19,7 +19,7 @@ import (
 )
 
 // defaultFaults is enough to play each kind of fault once.
-const defaultFaults = 26
+const defaultFaults = 29
 
 type options struct {
 	campaign.Options
