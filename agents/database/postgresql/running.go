@@ -113,7 +113,7 @@ func (c *session) sharedSettings(ctx context.Context, entries fileEntries, runni
 		}
 		shared = append(shared, s)
 	}
-	for _, name := range []string{"port", "ssl", "wal_level"} {
+	for _, name := range []string{"port", "wal_level"} {
 		shared = append(shared, replication.Setting{Name: name, Value: running[name].value})
 	}
 
