@@ -362,6 +362,9 @@ func replacedPrimaryFix(s api.Status, g api.GroupStatus) string {
 
 // anyCopyFix returns the fix if nothing is known to be wrong with any one server.
 func anyCopyFix(s api.Status, g api.GroupStatus) string {
+	if node := unjudgedReplica(s, g); node != "" {
+		return "wait for the election, which may still choose " + node
+	}
 	hint := lastResort(s, g)
 	if primary := g.Database.Primary; refusedForData(g, primary) && !lacksWrites(g, primary) {
 		hint = forceMoveHint(g, primary)

@@ -28,7 +28,7 @@ func lastResort(s api.Status, g api.GroupStatus) string {
 func forceBestReplica(s api.Status, g api.GroupStatus, condition string) string {
 	replicas := rankReplicas(g)
 	candidates := slices.DeleteFunc(slices.Clone(replicas), func(x api.DatabaseServer) bool { return !mayBeForced(s, g, x) })
-	if len(candidates) == 0 {
+	if len(candidates) == 0 || unjudgedReplica(s, g) != "" {
 		return ""
 	}
 	best := candidates[0]
@@ -44,6 +44,18 @@ func forceBestReplica(s api.Status, g api.GroupStatus, condition string) string 
 		}
 	}
 	return advice
+}
+
+// unjudgedReplica returns a node whose replica is in sync, and against which nothing is known, or "". The other nodes
+// are refused first, so a last resort would name a copy that has less.
+func unjudgedReplica(s api.Status, g api.GroupStatus) string {
+	for _, x := range g.Database.Servers {
+		n, _ := s.FindNode(x.Node)
+		if x.InSync && n.IsPresent() && !refusedForData(g, x.Node) && !ineligibleAnyway(g, x.Node) {
+			return x.Node
+		}
+	}
+	return ""
 }
 
 // afterUnknownPositions puts the advice to force a move after the step that shows whether another candidate would lose less.

@@ -142,6 +142,10 @@ func TestDatabase(t *testing.T) {
 			x.n1.Empty, x.g.Database.Primary, x.Nodes[1].State = true, "n1 before its restore", api.NodeLeft
 		}),
 			"CRIT db is DOWN: n2 is older; n3 is older | bring the node with the newest data back online" + force + "n3 --force", "failed"},
+		"the election has not judged a replica yet": {newTrio(withoutPrimary, func(x *trio) {
+			x.g.Why, x.g.Database.Primary, x.n3.InSync = nil, "n1 before its restore", true
+			x.against("n1", placement.ReasonOlder)
+		}), "CRIT db is DOWN: n1 is older | wait for the election, which may still choose n3", "failed"},
 		"never started": {newTrio(withoutPrimary, func(x *trio) { x.g.Database.Primary = ""; x.against("n1", placement.ReasonOlder) }),
 			"CRIT db is DOWN: n2 is older; n3 is older; n1 is older | on n1: " + log + "n1", "failed"},
 		"newest data unusable": {newTrio(withoutPrimary, divergedN3, func(x *trio) { x.n1.Fix = "haven database prepare db" }),
