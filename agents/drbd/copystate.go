@@ -41,7 +41,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	out.PeerUpToDate = len(all) > 0
 	allStale, allReachPeer := true, true
 	for i := range all {
-		if comingUp && all[i].diskState() == Diskless && !all[i].Primary() {
+		if comingUp && all[i].isDisklessSecondary() {
 			all[i].Configured = false // drbdadm up attaches the disk only in a later step
 		}
 		out.NeedsPeer = cmp.Or(out.NeedsPeer, a.watchObstacle(ctx, k, all[i].Resource))
@@ -79,6 +79,8 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	out.Detail = strings.Join(detail, "; ")
 	return out
 }
+
+func (s *Status) isDisklessSecondary() bool { return s.diskState() == Diskless && !s.Primary() }
 
 // CopyState rates one resource. A copy that has not contacted its peer since it came up may be
 // older than its disk state suggests.
