@@ -92,6 +92,19 @@ func TestNewestCopy(t *testing.T) {
 	})
 }
 
+func TestACopyThatServesAnOwnerWithoutADisk(t *testing.T) {
+	serves := reporting("n3", func(r *protocol.GroupReport) {
+		r.Copies = []protocol.CopyReport{{Storage: "drbd", ServesPeer: true, After: 1}}
+	})
+	ownerConfirms := reporting("n2", func(r *protocol.GroupReport) { r.CopyState.ThroughPeer = true })
+	rule := proposalsOf(func(f *fixture) { f.decideNewestCopy("web", f.web) })
+	verify(t, given(withStorage, serves), rule, []example[string]{
+		{"a copy that was in sync is recorded at once, because the owner may die before it reports", "NewestCopy", nil},
+		{"an outdated copy is not believed", "", given(newestOn("n2"))},
+		{"a copy that has caught up replaces the holder", "NewestCopy", given(newestOn("n2"), ownerConfirms)},
+	})
+}
+
 func TestSlowReplica(t *testing.T) {
 	measures := func(node string, latency time.Duration, disconnect string) change {
 		return reporting(node, func(r *protocol.GroupReport) {

@@ -102,6 +102,7 @@ import (
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
 //	drbd NODE VOLUME no-handlers            an operator takes the fencing policy away, and Haven cannot supply it
 //	drbd NODE VOLUME adjust                 drbdadm adjust removes the policy that Haven has supplied
+//	drbd NODE VOLUME rejected-handshake     the next status shows the copy as up to date, and connected to a diskless Primary
 //	drbd NODE VOLUME disk-error|new-disk|resync   detached until a reboot; blank; `haven drbd resync`
 //	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [needs-peer] [peer-uptodate]   of storage that is no volume;
 //	        [unreported: until the node is asked] [mute: even then]

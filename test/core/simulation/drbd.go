@@ -454,6 +454,8 @@ func (c *command) drbd() error {
 		own.erase()
 	case "resync":
 		err = own.overwrite()
+	case "rejected-handshake":
+		own.agent.isMisled = true
 	case "adjust":
 		own.supplied = false
 	case "no-handlers":

@@ -27,6 +27,7 @@ type copyAgent struct {
 	sample      int64 // of the newest SampleCopies
 	sampled     int64 // the same, when the state was last read
 	faultLogged bool  // a disk has failed since the state was last read
+	isMisled    bool  // the next reading falls into a handshake that the peer rejects
 	pending     *protocol.CopyReported
 	dueAt       time.Duration // of the pending report, or else of the next reading
 }
@@ -104,11 +105,25 @@ func (c *volumeCopy) report() {
 	a.sampled = a.sample
 	a.faultLogged = false
 	if _, r, found := drbd.GroupOf(c.n.activeConfig(), c.v.name); found {
-		state := protocol.CopyState(c.status().CopyState(c.observeContact()))
+		status := c.status()
+		if a.isMisled {
+			showRejectedHandshake(status)
+			a.isMisled = false
+		}
+		state := protocol.CopyState(status.CopyState(c.observeContact()))
 		state.Blank = c.standAlone && c.disk == diskInconsistent && c.data.isEmpty() && c.untracked.isEmpty()
 		a.pending = &protocol.CopyReported{Storage: r.StorageName(), CopyState: state, Sample: a.sample}
 		a.dueAt = now + a.latency
 	}
+}
+
+// showRejectedHandshake changes a status to what DRBD 8.4 shows on an outdated Secondary, until a Primary without a disk
+// has closed the connection.
+func showRejectedHandshake(s *drbd.Status) {
+	s.Volumes[0].State = drbd.UpToDate
+	peer := &s.Peers[0]
+	peer.Connection, peer.Role = "Connected", "Primary"
+	peer.Volumes[0] = drbd.PeerVolume{Replication: "Established", Disk: drbd.Diskless}
 }
 
 // failDisk detaches the disk for an error. The agent reads that in the kernel log, and takes a sample at once.
