@@ -26,7 +26,7 @@ func (t *session) close() {
 	}
 	old := t.bus
 	if old.Quiet() {
-		old = t.units.idle.swap(old)
+		old = t.units.idleConnection().swap(old)
 	}
 	if old != nil {
 		old.Close()
@@ -46,6 +46,17 @@ func (t *session) dropConnection() {
 type idleConnection struct {
 	mu  sync.Mutex
 	bus bus
+}
+
+// idleSystemBus is shared by the whole process. The daemon makes a new Units whenever it reads a configuration, and
+// nothing closes one, while D-Bus allows a user only 256 connections.
+var idleSystemBus idleConnection
+
+func (u *Units) idleConnection() *idleConnection {
+	if u.dial != nil {
+		return &u.idle
+	}
+	return &idleSystemBus
 }
 
 // swap stores b, which may be nil, and returns the previous connection.
@@ -80,7 +91,7 @@ func (t *session) retry(ctx context.Context, request func(context.Context, bus) 
 
 func (t *session) attempt(ctx context.Context, request func(context.Context, bus) error) error {
 	if t.bus == nil {
-		t.bus = t.units.idle.swap(nil)
+		t.bus = t.units.idleConnection().swap(nil)
 	}
 	if t.bus != nil && !t.bus.Connected() {
 		t.dropConnection()

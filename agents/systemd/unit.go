@@ -23,7 +23,7 @@ type Units struct {
 	Jobs Jobs
 
 	dial func(context.Context) (bus, error) // nil: dial
-	idle idleConnection
+	idle idleConnection                     // used only with dial
 
 	isInstalling func() bool // nil: packagelock.IsInstalling
 	history      history
