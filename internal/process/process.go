@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -182,11 +183,11 @@ func Cgroup(pid int) string {
 	for line := range strings.Lines(string(b)) {
 		line = strings.TrimSuffix(line, "\n")
 		// A rehearsal's systemd uses only version 2, even where the machine's has both.
-		if _, path, ok := strings.Cut(line, ":name=systemd:"); ok && path != "/" {
-			return path
+		if _, group, ok := strings.Cut(line, ":name=systemd:"); ok && group != "/" {
+			return group
 		}
-		if path, ok := strings.CutPrefix(line, "0::"); ok {
-			unified = path
+		if group, ok := strings.CutPrefix(line, "0::"); ok {
+			unified = group
 		}
 	}
 	return unified
@@ -194,7 +195,8 @@ func Cgroup(pid int) string {
 
 // Scope selects related processes: the known ones, members of the sessions or of the control group, processes with
 // the variable in their environment, their descendants, and the sessions that any of them lead. Without a
-// control group, a process escapes if it leaves its session, clears its environment and loses its parent.
+// control group, a process escapes if it leaves its session, clears its environment and loses its parent. With one, a
+// process leaves by asking systemd for a scope of its own, as a helper does that serves the whole machine.
 type Scope struct {
 	Variable string // NAME=value
 	Sessions []ID   // session leaders
@@ -218,7 +220,12 @@ func (s Scope) Members() ([]Process, error) {
 		return slices.ContainsFunc(list, func(p Process) bool { return p.PID == id.PID && p.Start != id.Start })
 	})
 	var members []Process
+	independent := map[int]bool{}
 	add := func(p Process) {
+		if s.Cgroup != "" && isIndependent(Cgroup(p.PID), s.Cgroup) {
+			independent[p.PID] = true
+			return
+		}
 		in[p.PID] = true
 		if !p.isDead() {
 			members = append(members, p)
@@ -248,13 +255,21 @@ func (s Scope) Members() ([]Process, error) {
 		grown = false
 		for _, p := range list {
 			related := in[p.Parent] || in[p.Session]
-			if related && !in[p.PID] && !excluded(p) {
+			if related && !in[p.PID] && !independent[p.PID] && !excluded(p) {
 				add(p)
 				grown = true
 			}
 		}
 	}
 	return members, nil
+}
+
+// isIndependent reports whether a control group is a scope unit that a process of origin has asked for. A login session
+// is not: su and runuser open one for a service that merely changes its user.
+func isIndependent(cgroup, origin string) bool {
+	unit := path.Base(cgroup)
+	isScope := strings.HasSuffix(unit, ".scope") && !strings.HasPrefix(unit, "session-")
+	return isScope && cgroup != origin && cgroup != Cgroup(os.Getpid())
 }
 
 // hasVariable reports whether the process has the scope's variable in its environment.
