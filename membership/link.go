@@ -23,6 +23,10 @@ const busyRounds = mtuProbeRounds
 // may need that link for many more packets than one per second, and only a burst shows a policer that would drop them.
 const loadTestRounds = 20
 
+// slowRounds is the number of rounds without bursts after a late answer. Such a link has lost nothing. One of its ends is
+// short of CPU time, and bursts would make that worse.
+const slowRounds = 10
+
 // LinkStatus is a snapshot of this node's view of one link to one peer.
 type LinkStatus struct {
 	Peer   string
@@ -70,6 +74,7 @@ type peerLink struct {
 	meter        lossMeter
 	skipped      int   // rounds since the newest probe
 	idleRounds   int   // rounds without a message since the last burst
+	slowFor      int   // rounds that remain without bursts
 	probePending bool  // the newest probe is not answered yet
 	probeSentAt  int64 // when the newest probe was last sent
 	responsive   bool  // the previous probe was answered
@@ -97,6 +102,7 @@ func (l *peerLink) skipRound(since int64) bool {
 	defer l.mu.Unlock()
 	l.meter.finish()
 	l.skipped++
+	l.slowFor = max(l.slowFor-1, 0)
 	healthy := l.responsive && !l.probePending && !l.meter.measuring()
 	busy := l.lastMessage.Load() > max(since, 0)
 	if !busy {
@@ -115,7 +121,7 @@ func (l *peerLink) nextProbe(now int64, mayBurst bool) probe {
 
 	count := max(l.skipped, 1) // skipped rounds save wake-ups, but must not hide packet loss
 	needsBurst := l.meter.measuring() || l.idleRounds >= loadTestRounds
-	if needsBurst && mayBurst && l.up.Load() {
+	if needsBurst && mayBurst && l.slowFor == 0 && l.up.Load() {
 		count = burstSize
 		l.idleRounds = 0
 	}
@@ -161,13 +167,16 @@ func (l *peerLink) hasSent(p probe, now int64) bool {
 	return p.seq-l.firstSeq <= l.sent && p.sent <= now && now-p.sent < int64(proofLifetime)
 }
 
-// recordEcho records the echo of the newest probe. It reports whether that ends an outage.
+// recordEcho records the echo of a probe. It reports whether that ends an outage.
 func (l *peerLink) recordEcho(p probe, rtt time.Duration) (recovered bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.seq&mtuProbeFlag != 0 {
 		l.mtuSearch.recordAck(int(p.seq &^ mtuProbeFlag))
 		return false
+	}
+	if p.seq-l.firstSeq < l.sent {
+		l.slowFor = slowRounds
 	}
 	if p.seq != l.firstSeq+l.sent || rtt < 0 {
 		return false

@@ -112,3 +112,34 @@ func TestPolicerOnAnIdleLink(t *testing.T) {
 		t.Errorf("%d %% loss after the policer was removed", l.meter.loss)
 	}
 }
+
+// A peer that runs only every third second answers every probe, most of them late.
+func TestSlowPeerGetsNoBursts(t *testing.T) {
+	l := newLossyLink(0)
+	var waiting []probe
+	sent := 0
+	for round := range 103 {
+		l.now += int64(time.Second)
+		l.skipRound(l.now - 1)
+		p := l.nextProbe(l.now, true)
+		for range l.roundSize() {
+			waiting = append(waiting, p)
+		}
+		if round >= 3 { // before the first late answer, nothing tells a slow peer from a lossy link
+			sent += l.roundSize()
+		}
+		if round%3 == 2 {
+			for _, p := range waiting {
+				l.recordEcho(p, time.Duration(l.now-p.sent))
+			}
+			waiting = nil
+		}
+	}
+	if sent != 100 || l.meter.loss != 0 {
+		t.Errorf("a slow peer has got %d probes in 100 rounds, and shows %d %% loss", sent, l.meter.loss)
+	}
+
+	if l.run(slowRounds+10, 0.36); l.meter.loss < 20 {
+		t.Errorf("%d %% loss when the link then loses packets", l.meter.loss)
+	}
+}

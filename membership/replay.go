@@ -34,6 +34,7 @@ func (t *transport) answersRecentProbe(f *frame, link int, p *peer) bool {
 func (t *transport) challenge(f *frame, datagram []byte, link int, source netip.AddrPort, p *peer) {
 	switch f.kind {
 	case kindEcho:
+		return // it is late, so the echo of another probe would be late too, and cause the next one
 	case kindProbe:
 		t.answerProbe(link, f.body, p) // the peer is verifying this node too
 	default:
