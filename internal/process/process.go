@@ -236,14 +236,9 @@ func (s Scope) Members() ([]Process, error) {
 		if excluded(p) {
 			continue
 		}
-		member := slices.ContainsFunc(sessions, func(id ID) bool { return p.Session == id.PID && p.Start >= id.Start })
-		member = member || slices.Contains(s.Known, p.ID)
-		member = member || s.Cgroup != "" && Cgroup(p.PID) == s.Cgroup
-		if !member {
-			member, err = s.hasVariable(p)
-			if IsShortage(err) {
-				return nil, err
-			}
+		member, err := s.selects(p, sessions)
+		if IsShortage(err) {
+			return nil, err
 		}
 		if member {
 			add(p)
@@ -262,6 +257,15 @@ func (s Scope) Members() ([]Process, error) {
 		}
 	}
 	return members, nil
+}
+
+// selects reports whether a process is a member by itself, and not merely as a relative of one.
+func (s Scope) selects(p Process, sessions []ID) (bool, error) {
+	inSession := slices.ContainsFunc(sessions, func(id ID) bool { return p.Session == id.PID && p.Start >= id.Start })
+	if inSession || slices.Contains(s.Known, p.ID) || s.Cgroup != "" && Cgroup(p.PID) == s.Cgroup {
+		return true, nil
+	}
+	return s.hasVariable(p)
 }
 
 // isIndependent reports whether a control group is a scope unit that a process of origin has asked for. A login session
