@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"haven/agents"
 	"haven/internal/diag"
@@ -104,7 +103,7 @@ func (k *Kernel) keepApart(ctx context.Context, log *slog.Logger, s *Status) err
 // UpUnconnected takes the steps of drbdadm up, except for the last one, which would connect the resource.
 func (k *Kernel) UpUnconnected(ctx context.Context, name string) error {
 	steps := []string{"new-resource", "new-minor"}
-	if version := k.loadModule(ctx); !strings.HasPrefix(version, "8.") {
+	if version := k.loadModule(ctx); !IsVersion8(version) {
 		steps = append(steps, "new-peer", "new-path", "peer-device-options")
 	}
 	// A step may fail because an earlier attempt has taken it. If the step is missing, attach or connect fails too.

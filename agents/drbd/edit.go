@@ -7,7 +7,8 @@ import (
 )
 
 // withFencing returns the text of a file in which a resource has the policy resource-and-stonith and Haven's handler. What
-// they replace stays as a comment, and all else as it is. haven is the path of the command. ok is false if the text has no section for the resource.
+// they replace stays as a comment, and all else as it is. haven is the path of the command. ok is false if the text has no
+// section for the resource.
 func withFencing(text, resource, haven string, isVersion8 bool) (edited string, ok bool) {
 	section := "net"
 	if isVersion8 {
@@ -15,10 +16,11 @@ func withFencing(text, resource, haven string, isVersion8 bool) (edited string, 
 	}
 	policy := option{section: section, names: []string{"fencing"}, value: freezeWrites}
 	handler := option{section: "handlers", names: []string{"fence-peer", "outdate-peer"}, value: fmt.Sprintf("%q", haven+" drbd fence-peer")}
-	if text, ok = policy.set(text, resource); !ok {
+	withPolicy, ok := policy.set(text, resource)
+	if !ok {
 		return "", false
 	}
-	return handler.set(text, resource)
+	return handler.set(withPolicy, resource)
 }
 
 // option is a setting of a resource.

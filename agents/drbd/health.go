@@ -178,7 +178,7 @@ func (s *Status) reattachFix() string {
 	switch {
 	case !s.hasLostDisk():
 		return ""
-	case s.Primary() && !strings.HasPrefix(s.Version, "8."):
+	case s.Primary() && !IsVersion8(s.Version):
 		return "when the disk works again, restart this node: systemctl reboot --force --force"
 	}
 	return "when the disk works again, run on this node: drbdadm attach " + phrase.Shell(s.Resource)

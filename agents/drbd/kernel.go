@@ -134,7 +134,7 @@ func (k *Kernel) isIdle() (idle bool, reason string) {
 		return false, ""
 	case version == "":
 		return true, "DRBD's kernel module is not loaded"
-	case !strings.HasPrefix(version, "8."):
+	case !IsVersion8(version):
 		return false, ""
 	}
 	anyPrimary := slices.ContainsFunc(devices, func(d device) bool { return d.role[0] == primary })
@@ -179,7 +179,7 @@ func (k *Kernel) kernelStatus(ctx context.Context, names []string) ([]Status, er
 		}
 		return all, nil
 	}
-	if strings.HasPrefix(version, "8.") {
+	if IsVersion8(version) {
 		return k.statusV8(ctx, version, devices, names)
 	}
 	return k.statusV9(ctx, version, names)
@@ -266,6 +266,9 @@ func (k *Kernel) Up(ctx context.Context, name string) error {
 	return nil
 }
 
+// IsVersion8 reports whether a version of the kernel module is one of DRBD 8, whose commands and syntax differ from DRBD 9's.
+func IsVersion8(version string) bool { return strings.HasPrefix(version, "8.") }
+
 // loadModule returns the version of the kernel module, which it loads if necessary. drbdadm needs the module to choose
 // between the syntax of DRBD 8 and 9, and itself reports a missing module.
 func (k *Kernel) loadModule(ctx context.Context) (version string) {
@@ -285,7 +288,7 @@ func (k *Kernel) changeState(ctx context.Context, s *Status, command string, fla
 		program = "drbdsetup-84" // drbdsetup would only execute this program
 	}
 	objects := []string{s.Resource}
-	if strings.HasPrefix(s.Version, "8.") || command == "outdate" { // only the role of DRBD 9 belongs to the whole resource
+	if IsVersion8(s.Version) || command == "outdate" { // only the role of DRBD 9 belongs to the whole resource
 		objects = nil
 		for _, d := range s.Volumes {
 			objects = append(objects, strconv.Itoa(d.Minor))

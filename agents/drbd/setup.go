@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"haven/config"
@@ -88,7 +87,7 @@ func (k *Kernel) writeFencing(ctx context.Context, r *ConfResource) error {
 	if version == "" {
 		return diag.New("the syntax depends on the version of DRBD, and its kernel module cannot be loaded")
 	}
-	text, ok := withFencing(string(old), r.Name, haven.path, strings.HasPrefix(version, "8."))
+	text, ok := withFencing(string(old), r.Name, haven.path, IsVersion8(version))
 	if !ok {
 		return diag.New("Haven cannot find the resource's section in that file; add the settings yourself")
 	}

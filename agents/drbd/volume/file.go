@@ -160,7 +160,7 @@ func (g Create) isOnLink(a netip.Addr) bool {
 	return slices.ContainsFunc(g.Link, func(network netip.Prefix) bool { return network.Contains(a) })
 }
 
-func (h *Host) isVersion8() bool { return strings.HasPrefix(h.Version, "8.") }
+func (h *Host) isVersion8() bool { return drbd.IsVersion8(h.Version) }
 
 func checkVersions(a, b *Copy) error {
 	if a.Host.isVersion8() != b.Host.isVersion8() {
