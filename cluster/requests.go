@@ -125,8 +125,8 @@ func (c *Core) forward(unanswered *unansweredRequest, to string) {
 	c.consensus.Send(to, protocol.Message{Forward: &request})
 }
 
-// replyWhenPermanent answers a committed maintenance or unmanage request once the affected virtual IPs no longer expire,
-// because the operator may stop the daemon next. After requestTimeout the request is answered with a warning.
+// replyWhenPermanent answers a committed maintenance, unmanage or renew request once the affected virtual IPs no longer
+// expire, because the operator may stop the daemon next. After requestTimeout the request is answered with a warning.
 func (c *Core) replyWhenPermanent(unanswered *unansweredRequest) {
 	where, ok := c.addressesPermanent(&unanswered.request)
 	if !ok && !c.step.SurelyElapsed(unanswered.since, requestTimeout) {
@@ -206,8 +206,9 @@ func (c observer) RequestApplied(req *api.Request) {
 	if !ok {
 		return
 	}
+	unanswered.request.Waived = req.Waived
 	switch req.Verb {
-	case api.RequestMaintenance, api.RequestUnmanage:
+	case api.RequestMaintenance, api.RequestUnmanage, api.RequestRenew:
 		unanswered.applied = c.consensus.Log.RequestResult(req) // answered when addresses are permanent
 	default:
 		c.reply(req.ID, *c.consensus.Log.RequestResult(req))
@@ -277,7 +278,7 @@ func (c *Core) confirmAfterQuorumLoss(id string, unanswered *unansweredRequest) 
 	return c.unanswered[id] == nil
 }
 
-// addressesPermanent reports whether the addresses of all groups that a maintenance or unmanage request covers are known
+// addressesPermanent reports whether the addresses of all groups that such a request covers are known
 // to outlive their owners' daemons. If not, the string names a group for which this is unknown.
 func (c *Core) addressesPermanent(req *api.Request) (string, bool) {
 	if c.consensus.Log == nil {
@@ -287,7 +288,7 @@ func (c *Core) addressesPermanent(req *api.Request) (string, bool) {
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
 		otherGroup := req.Group != "" && req.Group != name
-		otherNode := req.Node != "" && req.Node != g.Owner
+		otherNode := req.Node != "" && req.Node != g.Owner && !slices.Contains(req.Waived, g.Owner)
 		if g.Owner == "" || otherGroup || otherNode {
 			continue
 		}

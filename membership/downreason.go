@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/netip"
@@ -74,17 +75,23 @@ func (t *transport) diagnoseLinks(p *peer) {
 			if l.up.Load() || l.nat != nil || t.sockets[l.index].Load() == nil {
 				continue
 			}
-			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.local.AsSlice()}, Timeout: dialTimeout}
-			conn, err := dialer.DialContext(p.ctx, "tcp", l.remote.String())
+			err := l.dial(p.ctx)
 			l.recordDial(err, t.now())
-			if err == nil {
-				conn.Close()
-			}
 		}
 	}
 }
 
 const dialTimeout = 1500 * time.Millisecond
+
+// dial opens a connection to the peer's port over the link, and closes it again.
+func (l *peerLink) dial(ctx context.Context) error {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.local.AsSlice()}, Timeout: dialTimeout}
+	conn, err := dialer.DialContext(ctx, "tcp", l.remote.String())
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}
 
 // recordDial records the result of a connection attempt over the link.
 func (l *peerLink) recordDial(err error, now int64) {

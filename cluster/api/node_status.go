@@ -44,6 +44,11 @@ type NodeStatus struct {
 	Late  int    `json:"late_heartbeats,omitempty"` // silences longer than warntime since the coordinator was elected
 
 	Maintenance bool `json:"maintenance,omitempty"`
+	// DaemonRestarting is true from the announcement of a restart of the node's daemon until a later daemon has joined, or
+	// the machine has ceased to answer.
+	DaemonRestarting bool `json:"daemon_restarting,omitempty"`
+	// LeaseWaived means that the node may keep its groups without a lease, because of the restart of a daemon.
+	LeaseWaived bool `json:"lease_waived,omitempty"`
 	// Fenced means that the node was fenced, or confirmed to be off, and has not come back since.
 	Fenced   bool           `json:"fenced,omitempty"`
 	Fencing  *FencingStatus `json:"fencing,omitempty"`     // set while the node is to be fenced

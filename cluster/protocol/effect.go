@@ -78,6 +78,10 @@ type (
 		Devices []config.FenceDevice
 	}
 
+	// PingMachine connects to the cluster's port of another node. MachineAnswered follows if the machine accepts or refuses
+	// the connection on any link.
+	PingMachine struct{ Node string }
+
 	// Arm opens this node's watchdog and begins to feed it, and is answered by WatchdogArmed. The core may repeat Arm while
 	// the watchdog is already open.
 	Arm struct{ Watchdog config.Watchdog }
@@ -217,6 +221,8 @@ func (SetLifetime) effect() {}
 func (Fence) effect() {}
 
 func (QueryPower) effect() {}
+
+func (PingMachine) effect() {}
 
 func (Kill) effect() {}
 

@@ -137,6 +137,8 @@ func (g *Goal) checkSubject(s api.Status) Progress {
 	case api.RequestDrain, api.RequestDisable, api.RequestEnable:
 		// The cluster does not track connections; Client.Directors shows them.
 		return done("%s", g.accepted.Text)
+	case api.RequestRenew: // the reply has waited for the effect
+		return done("the groups of %s keep running while havend restarts", g.request.Node)
 	case api.RequestCancelReboot:
 		return done("the reboot of %s is canceled", g.request.Node)
 	case api.RequestMaintenance, api.RequestReady:

@@ -39,7 +39,8 @@ func pendingGroup(x api.GroupStatus) Progress {
 // movesGroups reports whether the request can start or stop a group.
 func (g *Goal) movesGroups() bool {
 	switch g.request.Verb {
-	case api.RequestMaintenance, api.RequestUnmanage, api.RequestDrain, api.RequestDisable, api.RequestEnable, api.RequestTestWatchdog:
+	case api.RequestMaintenance, api.RequestUnmanage, api.RequestDrain, api.RequestDisable, api.RequestEnable, api.RequestTestWatchdog,
+		api.RequestRenew:
 		return false
 	case api.RequestConfirm: // a cluster that is being formed may still wait for further nodes
 		return g.accepted.Index > 0 || g.accepted.Alone || g.accepted.Recovered

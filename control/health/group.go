@@ -116,6 +116,9 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 		a.assessUnmanagedFailures(g, unmanaged, undo)
 		return
 	}
+	if owner, _ := a.status.FindNode(g.Owner); owner.DaemonRestarting && !owner.IsPresent() {
+		return // nothing is known of the group, and the node's problem says why
+	}
 	a.assessBlockingDependent(g)
 	a.assessSwitchover(g)
 	switch {

@@ -108,7 +108,8 @@ func isFailure(record state.Record) bool {
 	return ok
 }
 
-// changesAdoptionHere reports whether a record of the entry just applied begins or ends an adoption on this node.
+// changesAdoptionHere reports whether a record of the entry just applied begins or ends an adoption on this node,
+// or ends the waiver of its lease.
 func (m *Member) changesAdoptionHere(record state.Record) bool {
 	if found, ok := record.(*state.FoundRunningRecord); ok && found.Node == m.Self {
 		return true
@@ -118,14 +119,14 @@ func (m *Member) changesAdoptionHere(record state.Record) bool {
 	}
 	l := m.Log
 	self := l.State.Nodes[m.Self]
-	return self != nil && self.ThawIndex == l.Applied
+	return self != nil && self.AwaitedEntry() == l.Applied
 }
 
 // storeCommitFor stores the commit index after a request that freezes or thaws groups. Otherwise a daemon that
-// restarts without contact would stop groups that are in maintenance.
+// restarts without contact would stop groups that are in maintenance, or whose lease is waived.
 func (m *Member) storeCommitFor(req *api.Request) {
 	switch req.Verb {
-	case api.RequestMaintenance, api.RequestReady, api.RequestUnmanage, api.RequestManage:
+	case api.RequestMaintenance, api.RequestReady, api.RequestUnmanage, api.RequestManage, api.RequestRenew:
 		m.disk.storeThen(protocol.Store{HardState: m.Log.takeHardState()}, func() {})
 	}
 }

@@ -163,6 +163,7 @@ func (m *Member) StoreFenceIntent(intent protocol.FenceIntent) {
 //
 //	the peer                                   this node
 //	is in maintenance, or has no fence device  waits
+//	restarts its daemon, and answers pings     waits
 //	owns nothing, but runs an unadopted group  waits
 //	is an owner, and this node in maintenance  waits
 //	is being fenced from here for a log entry  waits for the result
@@ -217,7 +218,8 @@ func (fr *fenceRace) run(peer string) {
 func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 	m := fr.member
 	ns := m.Log.State.Node(peer)
-	exempt := m.Log.State.Maintenance || ns.Maintenance || m.Log.State.HasOnlyUnadopted(peer) || fr.wouldRaceAlone(peer)
+	inMaintenance := m.Log.State.Maintenance || ns.Maintenance
+	exempt := inMaintenance || m.MayBeRestarting(peer) || m.Log.State.HasOnlyUnadopted(peer) || fr.wouldRaceAlone(peer)
 	leftOrFenced := ns.EverJoined && !ns.Joined
 	if exempt && !leftOrFenced {
 		return

@@ -397,10 +397,10 @@ func (c *Coordinator) VotersChanged() {
 	}
 }
 
-// decideThaw records that a node has applied the entry that ended a maintenance or an adoption (ThawIndex).
+// decideThaw records that a node has applied the entry that ended a maintenance or an adoption, or a waiver.
 func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
-	index := ns.ThawIndex
+	index := ns.AwaitedEntry()
 	if index == 0 || p.applied < index && node != c.Self {
 		return
 	}

@@ -49,6 +49,7 @@ type Coordinator struct {
 	released       step.Stopwatches // by group: since the running group was released
 	losingReplicas step.Stopwatches // by group: since the heartbeat that tests a primary without replicas; see ownerReceives
 	dryRuns        step.Stopwatches // by request ID: since a dry run arrived; see pollNodes
+	restarts       step.Stopwatches // by node: since its daemon has announced a restart
 	timedMoves     step.Laps        // by group: since the latest timed move began
 	stalledMoves   step.Stopwatches // by group: since the target replica of a move stopped applying writes
 

@@ -278,7 +278,7 @@ func (f *fencer) fenceReason(node string) (reason string, evenIfOnline bool) {
 	if cause, hung := f.hung[node]; hung {
 		return cause.reason, true
 	}
-	if node != c.Self && c.isSilent(node) {
+	if node != c.Self && c.isSilent(node) && !c.log.State.Node(node).Waiver.Restarting {
 		return f.toFence[node], false
 	}
 	return "", false
@@ -377,7 +377,7 @@ func (f *fencer) confirmFencing(target string) (uint64, bool) {
 }
 
 // resetByWatchdog reports whether a silent node's watchdog must have reset it (surelyReset). The node must have no
-// group that is in maintenance or unmanaged, because a node with such a group keeps feeding the watchdog. Nor
+// group that is in maintenance or unmanaged, and no waiver, because such a node keeps feeding the watchdog. Nor
 // may a pause of the node endanger any storage, because all its groups would count as stopped.
 func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 	c := f.coordinator
@@ -388,7 +388,7 @@ func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
 		return false
 	}
 	inMaintenance := c.log.State.Maintenance || ns.Maintenance || ns.ThawIndex > 0
-	if inMaintenance || c.log.State.MayRunFrozen(node) {
+	if inMaintenance || c.log.State.MayRunFrozen(node) || ns.Waiver.MayBeInForce() {
 		return false
 	}
 	if reason, _ := f.fenceReason(node); reason == "" && ns.Fencing == nil {

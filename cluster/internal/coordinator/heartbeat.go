@@ -352,7 +352,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	if g == nil || c.isProposed(aboutGroup(group)) || c.isProposed(aboutNode(g.Owner)) {
 		return 0, false
 	}
-	if c.log.State.Frozen(g) || !c.prerequisitesRun(g) {
+	if c.log.State.IsLeftToOperator(g) || !c.prerequisitesRun(g) {
 		return 0, false
 	}
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {

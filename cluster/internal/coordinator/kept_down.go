@@ -81,6 +81,9 @@ func (s Sandbox) mayFenceForStart(g *state.Group, node string) bool {
 // whyProofIsMissing describes an absent node that only an operator can prove to be stopped.
 func (c *Coordinator) whyProofIsMissing(node string) string {
 	doubt := "it has not confirmed that the group is stopped there"
+	if c.log.State.Node(node).Waiver.MayBeInForce() {
+		doubt = "it keeps its groups without a lease during a restart of havend"
+	}
 	if c.isAbsentInMaintenance(node) {
 		doubt = "the group may have been started there by hand during a maintenance"
 	}

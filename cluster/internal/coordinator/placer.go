@@ -426,6 +426,8 @@ func (pl *placer) whyUnavailable(g *state.Group, node string) api.Reason {
 		return no(placement.ReasonMaintenance, "%s is in maintenance", node).Until("haven node ready %s", node)
 	case ns != nil && ns.Standby:
 		return no(placement.ReasonStandby, "%s is in standby", node).Until("haven node online %s", node)
+	case ns != nil && ns.Waiver.Restarting && node != g.Owner:
+		return no(placement.ReasonAwaited, "havend is restarting on %s", node)
 	case ns != nil && ns.Rebooting:
 		return no(placement.ReasonStandby, "%s is about to reboot", node)
 	case g.Banned(node):

@@ -255,10 +255,11 @@ func (c *Coordinator) IsLeaving(node string) bool {
 }
 
 // isHealthyVoter reports whether a majority can count on a voter. The voter must be present, be able to write, keep up
-// with the log, and not be about to be fenced or reset.
+// with the log, and not be about to restart, or to be fenced or reset.
 func (c *Coordinator) isHealthyVoter(node string) bool {
 	healthy := c.presenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node)
-	return healthy && c.log.State.Node(node).Fencing == nil && !c.isResetting(node) && !c.isUnderTest(node)
+	ns := c.log.State.Node(node)
+	return healthy && !ns.Waiver.Restarting && ns.Fencing == nil && !c.isResetting(node) && !c.isUnderTest(node)
 }
 
 // duplicateNodes returns the node names that two machines use, as far as any node in contact knows.

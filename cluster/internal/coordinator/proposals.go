@@ -93,6 +93,8 @@ func subjectOf(record state.Record) string {
 		return aboutGroup(r.Group)
 	case *state.ThawedRecord:
 		return aboutNode(r.Node)
+	case *state.EndRestartRecord:
+		return aboutNode(r.Node)
 	case *state.RemoveNodeRecord:
 		return aboutNode(r.Node)
 	case *state.OfflineRecord:

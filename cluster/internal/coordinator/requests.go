@@ -45,6 +45,7 @@ var requestChecks = map[api.Verb]func(*Coordinator, *api.Request) *api.RequestRe
 	api.RequestStartResource:   (*Coordinator).checkResourceStart,
 	api.RequestRestartResource: (*Coordinator).checkResourceRestart,
 
+	api.RequestRenew:        (*Coordinator).checkRenew,
 	api.RequestTestWatchdog: (*Coordinator).checkWatchdogTest,
 	api.RequestBeginJob:     (*Coordinator).checkBeginJob,
 }

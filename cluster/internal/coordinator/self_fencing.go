@@ -45,10 +45,10 @@ func (f selfFencing) mayDisplace(node string) bool {
 }
 
 // silenceCounts reports whether a node is silent, and could keep the group only under a lease, as opposed to
-// maintenance or a pending adoption.
+// maintenance, a waiver or a pending adoption.
 func (f selfFencing) silenceCounts(node string) bool {
 	stopped, confirmed := f.c.knownStopped(f.g.Spec.Name, f.g, node, config.RequiresNothing)
-	return stopped && !confirmed
+	return stopped && !confirmed && !f.c.log.State.Node(node).Waiver.MayBeInForce()
 }
 
 // unfencedOwner returns the node from which a self-fencing group is being taken without proof of a stop, or "".

@@ -26,7 +26,7 @@ func (db Rules) suspectRestore(g *state.Group, id state.StorageID) *state.Synchr
 
 	r := db.Nodes.Report(g, node)
 	stopped := r.Role != replication.RolePrimary && r.Role != replication.RoleUnknown
-	inMaintenance := db.State.Frozen(g) || db.State.Node(node).Maintenance
+	inMaintenance := db.State.IsLeftToOperator(g) || db.State.Node(node).Maintenance
 	primary := db.primaryReport(g)
 	var cause string
 	switch {

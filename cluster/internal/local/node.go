@@ -70,6 +70,7 @@ type Node struct {
 	catchUp  catchUp
 	claims   claimWatch
 	leave    leaveProgress
+	restart  restartProgress
 	fencer   fencer
 	watchdog watchdog
 }

@@ -300,6 +300,9 @@ type KeepPolicy struct{ Frozen, InMaintenance, SurvivesLeaseExpiry bool }
 
 // SurvivesLeaseExpiry reports whether a group keeps running on a node whose lease has ended.
 func (g *Group) SurvivesLeaseExpiry(s *State, node string) bool {
+	if s.Node(node).Waiver.IsInForce() {
+		return true
+	}
 	if s.MayBeWatchdogFenced(node) {
 		return false // the others will count the node as off
 	}

@@ -78,7 +78,7 @@ func (g *Group) ResourceOfTimer(timer string) string {
 // mayRunByHand reports whether an operator or another cluster manager may run the group on a node that is not its owner.
 // The jobs must go on there. The comparison with the newest run still keeps two nodes from sharing a period.
 func (s *State) mayRunByHand(g *Group, node string) bool {
-	return s.Frozen(g) || s.Node(node).Maintenance || g.Adoption.FoundOn(node)
+	return s.IsLeftToOperator(g) || s.Node(node).Maintenance || g.Adoption.FoundOn(node)
 }
 
 // JobRuns returns the newest run of each configured timer that has a record.

@@ -89,6 +89,9 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	returned := !ns.Joined || ns.Boot != r.Boot
 	s.endAbsence(index, r.Node)
 	s.forgetLeaveInMaintenance(r.Node)
+	if ns.Boot != r.Boot || ns.RunID != r.RunID {
+		s.endRestart(index, r.Node)
+	}
 	if r.BootedAlone {
 		s.presumePeerContinued(index, r.Node)
 	}

@@ -8,7 +8,8 @@ import (
 	"haven/internal/phrase"
 )
 
-// ThawedRecord says that Node has applied the log up to Prev, and so knows that its maintenance has ended.
+// ThawedRecord says that Node has applied the log up to Prev, and so knows that its maintenance or the waiver of its
+// lease has ended.
 type ThawedRecord struct {
 	Node string `json:"n,omitempty"`
 	Prev uint64 `json:"p,omitempty"`
@@ -16,17 +17,27 @@ type ThawedRecord struct {
 
 func (r *ThawedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if ns == nil || ns.ThawIndex == 0 || ns.ThawIndex > r.Prev {
+	if ns == nil || ns.AwaitedEntry() == 0 || ns.AwaitedEntry() > r.Prev {
 		return api.Notice{}, false
 	}
 	ns.ThawIndex = 0
+	ns.Waiver.Ended = 0
 	return api.Notice{}, true
 }
 
-// Frozen reports whether a group must not be touched: the group is unmanaged, or the group, the owner or the whole
-// cluster is in maintenance. A frozen group counts as stopped only by the node's own report or by fencing, never by
-// silence or the expiry of a lease.
+// AwaitedEntry returns the entry that the node has yet to confirm with a ThawedRecord, or 0.
+func (n *Node) AwaitedEntry() uint64 { return max(n.ThawIndex, n.Waiver.Ended) }
+
+// Frozen reports whether the coordinator must leave a group where it is: the group IsLeftToOperator, or its owner's daemon
+// is restarting. A frozen group counts as stopped only by the node's own report or by fencing, never by silence or the
+// expiry of a lease.
 func (s *State) Frozen(g *Group) bool {
+	ns := s.Nodes[g.Owner]
+	return s.IsLeftToOperator(g) || ns != nil && ns.Waiver.Restarting
+}
+
+// IsLeftToOperator reports whether the group is unmanaged, or the group, the owner or the whole cluster is in maintenance.
+func (s *State) IsLeftToOperator(g *Group) bool {
 	if s.Maintenance || g.Maintenance || g.Unmanaged {
 		return true
 	}
@@ -110,6 +121,8 @@ func (s *State) FrozenBy(g *Group) string {
 		return fmt.Sprintf("it is in maintenance (`haven resource maintenance %s off`)", phrase.Shell(g.Spec.Name))
 	case g.Unmanaged:
 		return fmt.Sprintf("it is unmanaged (`haven resource manage %s`)", phrase.Shell(g.Spec.Name))
+	case !s.IsLeftToOperator(g):
+		return "havend is restarting on " + g.Owner
 	}
 	return fmt.Sprintf("%s is in maintenance (`haven node ready %s`)", g.Owner, g.Owner)
 }

@@ -39,6 +39,8 @@ type Node struct {
 	// ThawIndex is the entry that ended a maintenance or an adoption, or 0 once the node has applied that entry.
 	ThawIndex uint64 `json:"thaw_index,omitempty"`
 
+	Waiver Waiver `json:"waiver,omitzero"`
+
 	FencedBoot string        `json:"fenced_boot,omitempty"` // the boot in which the node was fenced, or confirmed to be off
 	ResetBoot  string        `json:"reset_boot,omitempty"`  // the boot that the watchdog resets for a failed stop or a hung disk
 	Fencing    *FenceJob     `json:"fencing,omitempty"`     // set while the node is to be fenced

@@ -114,6 +114,7 @@ var recordTypes = map[string]reflect.Type{
 	"exposed":       reflect.TypeFor[UnfencedStorageRecord](),
 	"mark":          reflect.TypeFor[MarkRecord](),
 	"mismatch":      reflect.TypeFor[MismatchRecord](),
+	"end-restart":   reflect.TypeFor[EndRestartRecord](),
 	"thawed":        reflect.TypeFor[ThawedRecord](),
 	"activate":      reflect.TypeFor[ActivateConfigRecord](),
 	"cancel-config": reflect.TypeFor[CancelConfigRecord](),

@@ -41,6 +41,7 @@ func (r *RemoveNodeRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	delete(s.Nodes, r.Node)
 	s.markCopiesLost(at.index, r.Node)
 	s.forgetLeaveInMaintenance(r.Node)
+	s.endRestart(at.index, r.Node)
 	// The node has stopped everything and can no longer be asked. So no group, not even a removed group, may wait for a
 	// report from the node.
 	gone := func(n string) bool { return n == r.Node }

@@ -56,6 +56,8 @@ func (rep *Reporter) describeLoggedNode(out *api.NodeStatus, ns *state.Node) {
 	out.Standby = ns.Standby
 	out.Rebooting = ns.Rebooting
 	out.Maintenance = ns.Maintenance
+	out.DaemonRestarting = ns.Waiver.Restarting
+	out.LeaseWaived = ns.Waiver.MayBeInForce()
 	out.Fenced = ns.FencedBoot != "" && !ns.Joined && !ns.Unconfirmed
 	out.Watchdog = ns.Watchdog.Milliseconds()
 	out.WatchdogTest = ns.WatchdogTest.Status()

@@ -59,7 +59,7 @@ func Run(settings *startup.Settings, log *slog.Logger) error {
 	}
 	go services.machine.logKeyProblems()
 	self.log.Info("havend is up", "version", version.Number(), "node", self.name, "cluster", self.startConfig.Name, "boot", self.boot)
-	go notifyReady(running, settings.RunDir)
+	go notifyReady(running, self)
 	go handleSignals(running, signals, self, services.configurator.ReloadOnSignal)
 
 	err = runLoop(running, self, opened.loop, executors, services.admission.WakeLeave)

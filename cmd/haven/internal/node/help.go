@@ -67,9 +67,9 @@ Ctrl-C.
 If a node does not come back, --cancel ends its unfinished reboot, so that other
 nodes can reboot. It does not end a command that is still waiting for its turn.`
 
-const renewHelp = `Restarts this node's daemon with the installed version. The node is in
-maintenance meanwhile, so no group stops or moves. The packages run this command
-when they are upgraded.
+const renewHelp = `Restarts this node's daemon with the installed version. No group stops or
+moves, unless the machine fails meanwhile. The packages run this command when
+they are upgraded.
 
 The command is refused if "havend --check" finds that the new daemon would not
 start. Unless the whole cluster is in maintenance, it is also refused while

@@ -37,6 +37,7 @@ type Network interface {
 	Messages() <-chan *membership.Message
 	SendLatest(to, topic string, payload []byte)
 	DropQueued()
+	PingMachine(node string, answered func())
 	SetNodes([]config.Node) error
 	SetFormerAddresses(byNode map[string][]string)
 	SetKeepalive(time.Duration)
@@ -134,6 +135,8 @@ func (l *Loop) execute(effect protocol.Effect) {
 		x.Fencer.Fence(e)
 	case protocol.QueryPower:
 		x.Fencer.QueryPower(e)
+	case protocol.PingMachine:
+		x.Network.PingMachine(e.Node, func() { l.options.Inbox.Put(protocol.MachineAnswered(e)) })
 	case protocol.NodeLease:
 		x.Resources.SetNodeLease(e.Until)
 		x.SaveLease(e.Until)

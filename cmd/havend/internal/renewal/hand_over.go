@@ -4,43 +4,38 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 	"syscall"
 	"time"
 
 	"haven/control"
 )
 
-// handOverTimeout limits how long a stop waits for the end of the maintenance. The stop of the groups has its own timeouts.
+// handOverTimeout limits how long a stop waits for a daemon to answer. The stop of the groups has its own timeouts.
 const handOverTimeout = 30 * time.Second
 
 // handOver gives a stop of the service its usual effect, although the restart has not finished. If the new daemon works,
-// it is enough to end the maintenance, because systemd stops that daemon next. Otherwise the old daemon runs once more.
-func (h Helper) handOver(m *maintenance) error {
+// systemd stops that one next. Otherwise the old daemon runs once more.
+func (h Helper) handOver() error {
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
 
 	var old *oldDaemon
-	err := m.end(ctx, func() {
+	err := h.awaitDaemon(ctx, func() {
 		if !old.isRunning() { // systemd's signal to the helper may also have hit a daemon that was just being started
-			old = h.replaceBrokenDaemon(ctx, m.client)
+			old = h.replaceBrokenDaemon()
 		}
 	})
 	if old.isRunning() {
 		old.stop()
 	}
 	if err != nil {
-		return fmt.Errorf("the groups were not handed over, because the maintenance has not ended: %w; on another node, run: haven node ready %s",
-			err, strings.Join(m.nodes, " "))
+		return fmt.Errorf("the groups were not handed over, and keep running, because no havend has come up: %w; see journalctl -u havend", err)
 	}
 	return nil
 }
 
-// replaceBrokenDaemon starts the old daemon. It returns nil if that fails, or if another daemon works or has yet to exit.
-func (h Helper) replaceBrokenDaemon(ctx context.Context, client *control.Client) *oldDaemon {
-	if _, err := client.Status(ctx); err == nil || ctx.Err() != nil {
-		return nil
-	}
+// replaceBrokenDaemon starts the old daemon. It returns nil if that fails, or if another daemon has yet to exit.
+func (h Helper) replaceBrokenDaemon() *oldDaemon {
 	if pid := control.DaemonPID(h.Socket); pid != 0 {
 		// The new daemon waits for something, such as a key. systemd would stop it only after this helper.
 		_ = syscall.Kill(pid, syscall.SIGINT) // fails if the daemon has exited

@@ -1,0 +1,58 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+)
+
+// exitTimeout is how long a daemon may keep answering after it has announced its restart.
+const exitTimeout = time.Minute
+
+// checkRenew names the owners that would lose their leases together with the vote of the restarting daemon. An owner that
+// is absent already gets no waiver, which would only hold up its failover.
+func (c *Coordinator) checkRenew(req *api.Request) *api.RequestResult {
+	req.Waived = nil
+	if c.KeepsQuorumWithout(req.Node) {
+		return nil
+	}
+	for _, g := range c.log.State.OrderedGroups() {
+		isOtherOwner := g.Owner != req.Node && !slices.Contains(req.Waived, g.Owner)
+		if g.Owner != "" && isOtherOwner && c.presenceOf(g.Owner) == Present {
+			req.Waived = append(req.Waived, g.Owner)
+		}
+	}
+	return nil
+}
+
+// decideRestart ends the restart of a daemon if no later one is about to join. A restart that is only slow lasts, however
+// long it takes, because the node's services still work.
+func (c *Coordinator) decideRestart(node string) {
+	if !c.log.State.Node(node).Waiver.Restarting {
+		delete(c.restarts, node)
+		return
+	}
+	if cause := c.whyRestartEnds(node); cause != "" {
+		reason := fmt.Sprintf("the restart of havend on %s has ended unfinished: %s", node, cause)
+		c.proposeOnce(&state.EndRestartRecord{Node: node, Reason: reason})
+	}
+}
+
+func (c *Coordinator) whyRestartEnds(node string) string {
+	switch c.presenceOf(node) {
+	case Gone:
+		return "the node " + c.log.State.Nodes[node].WhyAbsent()
+	case Silent:
+		if !c.consensus.MayBeRestarting(node) {
+			return "the machine does not answer"
+		}
+	case Present:
+		if c.SurelyElapsed(c.restarts.Start(node, c.Now), exitTimeout) {
+			return "the daemon has not exited"
+		}
+	}
+	return ""
+}
