@@ -125,6 +125,9 @@ type Call struct {
 	Restart bool
 	// Urgent is true for a Stop that recovery from a fault waits for. The resource may hang.
 	Urgent bool
+	// SparesJob is true for a Stop after the loss of the group. A timer then leaves its running job alone until the next
+	// period.
+	SparesJob bool
 	// Purpose is the question of a Monitor.
 	Purpose Purpose
 	// MayRestart allows a CheckHealth to start the resource again after an end that is no failure, because this node
@@ -195,12 +198,15 @@ const (
 	// Unanswered means that a Monitor got no answer from the program that knows, such as systemd. As with Unable, nothing
 	// has failed and the resource cannot be started, but it may be running.
 	Unanswered Outcome = "unanswered"
+	// Upgrading means that a Monitor with Call.MayRestart has found the resource stopped for the upgrade of its package.
+	// That is no failure. The group moves if another node is ready, and otherwise a later Monitor starts the resource.
+	Upgrading Outcome = "upgrading"
 )
 
 // Valid reports whether o is one of the constants above.
 func (o Outcome) Valid() bool {
 	switch o {
-	case Running, Stopped, Failed, Soft, Contested, Unfinished, Unable, Unmonitored, Undetectable, Unanswered:
+	case Running, Stopped, Failed, Soft, Contested, Unfinished, Unable, Unmonitored, Undetectable, Unanswered, Upgrading:
 		return true
 	}
 	return false

@@ -12,10 +12,22 @@ type ClaimWatcher interface {
 
 // ClaimWatch is a running watch of a ClaimWatcher. It is not safe for concurrent use.
 type ClaimWatch interface {
-	// Poll reports for each resource, in order, whether the resource is unclaimed: all other nodes have answered one of
-	// the last few polls on the resource's link, and no other machine has probed for the address or used the address
-	// since the watch began. Poll does not wait, so the first call cannot have an answer yet.
-	Poll() []bool
+	// Poll returns what is known of each resource, in order. Poll does not wait, so the first call cannot have an answer
+	// yet.
+	Poll() []Claim
 	// Close ends the watch.
 	Close()
 }
+
+// Claim is what a ClaimWatch knows of an address.
+type Claim int
+
+const (
+	// ClaimUnknown means that the watch has seen no claim, but could have missed one.
+	ClaimUnknown Claim = iota
+	// Unclaimed means that the watch has seen no claim, and all other nodes have answered one of the last few polls on the
+	// address's link.
+	Unclaimed
+	// Claimed means that another machine has probed for the address or used it since the watch began.
+	Claimed
+)

@@ -22,7 +22,8 @@ type Result struct {
 	Cause string
 	// Weight is the weight requested by an exec check, or NoWeight.
 	Weight int
-	// Unable means that the probe could not begin on this node (see process.IsShortage). The probe has neither failed
+	// Unable means that the probe could not begin on this node (see process.IsShortage), or that systemd has not
+	// answered it. The probe has neither failed
 	// nor passed.
 	Unable bool
 }

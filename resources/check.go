@@ -165,7 +165,11 @@ func (m *Manager) operateChecked(
 	}
 
 	if monitors && outcome == api.Soft && m.isRestarting(ctx, op) {
-		return m.awaitRestart(ctx, op), reason
+		m.awaitRestart(ctx, op)
+		return api.Restarting, reason
+	}
+	if outcome == api.Upgrading {
+		m.awaitRestart(ctx, op)
 	}
 
 	runs := outcome.CountsAsRunning()
@@ -373,14 +377,13 @@ func (m *Manager) isRestarting(ctx context.Context, op protocol.Operation) bool 
 	return ok && a.IsRestarting(ctx)
 }
 
-// awaitRestart returns the outcome of a monitor that has found a restart in progress. The check does not count until
+// awaitRestart follows a monitor that has found a restart in progress. The check does not count until
 // the restart has ended, and the next monitor follows soon.
-func (m *Manager) awaitRestart(ctx context.Context, op protocol.Operation) api.Outcome {
+func (m *Manager) awaitRestart(ctx context.Context, op protocol.Operation) {
 	if op.Resource.Check != nil {
 		m.ensureCheck(ctx, op).restartSeen = time.Now()
 	}
 	m.scheduleMonitor(time.Second, op)
-	return api.Restarting
 }
 
 // pauseChecks ends the checks of groups in maintenance, until the context ends. Afterwards the

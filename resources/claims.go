@@ -49,9 +49,12 @@ func (m *Manager) pollClaims(ctx context.Context, e protocol.WatchClaims) {
 
 	for {
 		var found protocol.Unclaimed
-		for i, unclaimed := range watch.Poll() {
-			if unclaimed {
+		for i, claim := range watch.Poll() {
+			switch claim {
+			case agents.Unclaimed:
 				found.Groups = append(found.Groups, groups[i])
+			case agents.Claimed:
+				found.Claimed = append(found.Claimed, groups[i])
 			}
 		}
 		m.options.Deliver(found)

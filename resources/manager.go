@@ -68,11 +68,12 @@ type Options struct {
 // Manager runs operations. All methods are safe for concurrent use. Only Follow, WatchShortages
 // and Close block.
 type Manager struct {
-	options Options
-	base    context.Context
-	stop    context.CancelFunc
-	renewer *renewer
-	work    sync.WaitGroup
+	options      Options
+	base         context.Context
+	stop         context.CancelFunc
+	renewer      *renewer
+	installation installation
+	work         sync.WaitGroup
 
 	standbys        *standbys
 	shortages       shortages

@@ -36,7 +36,8 @@ func (m *Manager) operate(
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
 		Uncontested: op.Uncontested, Grant: op.Grant, Origin: op.Origin, Restart: op.Restart, Urgent: op.Urgent,
-		Purpose: purposeOf(op), MayRestart: op.MayRestart, Cleaned: op.Cleaned,
+		SparesJob: op.SparesJob,
+		Purpose:   purposeOf(op), MayRestart: op.MayRestart, Cleaned: op.Cleaned,
 		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
 		AcceptsLoss: op.AcceptsLoss, MayUsePeer: op.MayUsePeer, Permit: m.permitOf(op.Resource),
 		Progress: func(text string) { m.options.Deliver(protocol.Progressed{ID: op.ID, Text: text}) },
@@ -91,6 +92,9 @@ func (m *Manager) operate(
 		return api.Stopped, diag.Message{Cause: "it may be running, but it also belongs to another group"}
 	}
 	m.track(op, found.Agent, call, outcome)
+	if outcome == api.Upgrading {
+		m.reportInstallation(func() bool { return true }) // or the group could be granted to this node again at once
+	}
 
 	if cause := m.whyExpired(op, key, outcome); cause != "" {
 		m.stopLaterChecks(ctx, op)

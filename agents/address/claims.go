@@ -20,10 +20,12 @@ const (
 	requestsPerPoll = 4
 )
 
-// claimWatch implements agents.ClaimWatch with ARP, so it knows only IPv4.
+// claimWatch implements agents.ClaimWatch with ARP. Of an IPv6 address it sees only the announcements, so such an
+// address is never known to be unclaimed.
 type claimWatch struct {
 	neighbours *neighbours
 	socket     *packetSocket
+	ndp        *packetSocket // nil without an IPv6 address
 	self       config.Node
 	others     []config.Node
 
@@ -57,34 +59,61 @@ func (a *Agent) WatchClaims(resources []config.Resource, self config.Node, other
 		hardware:   map[linkAddress]net.HardwareAddr{},
 	}
 	for i := range resources {
-		if x, err := a.definitions.parse(&resources[i]); err == nil && x.Addr.Is4() {
+		if x, err := a.definitions.parse(&resources[i]); err == nil {
 			w.addresses[i] = linkAddress{x.snapshot().ifIndex, x.Addr}
 			w.claimed[w.addresses[i]] = false
+		}
+	}
+	if slices.ContainsFunc(w.addresses, func(address linkAddress) bool { return address.ip.Is6() }) {
+		if w.ndp, err = listenForReplies(unix.ETH_P_IPV6); err != nil {
+			socket.close()
+			return nil, err
 		}
 	}
 	return w, nil
 }
 
 // Poll implements agents.ClaimWatch.
-func (w *claimWatch) Poll() []bool {
-	unclaimed := make([]bool, len(w.addresses))
+func (w *claimWatch) Poll() []agents.Claim {
+	claims := make([]agents.Claim, len(w.addresses))
 	k, err := openKernel()
 	if err != nil {
-		return unclaimed
+		return claims
 	}
 	w.polls++
 	// A node repeats its probe until it gets the address, so a claim that a flood has displaced is followed by another
 	// claim.
 	w.socket.drain(func(index int, _ net.HardwareAddr, b []byte) { w.receive(k.Interface(index), b) })
+	if w.ndp != nil {
+		w.ndp.drain(func(index int, from net.HardwareAddr, b []byte) { w.receiveAdvertisement(k.Interface(index), from, b) })
+	}
 
 	shared := map[int]bool{} // by interface
 	for i, address := range w.addresses {
 		if _, known := shared[address.index]; !known {
 			shared[address.index] = w.askOthers(k, k.Interface(address.index))
 		}
-		unclaimed[i] = shared[address.index] && !w.claimed[address]
+		switch {
+		case w.claimed[address]:
+			claims[i] = agents.Claimed
+		case shared[address.index] && address.ip.Is4():
+			claims[i] = agents.Unclaimed
+		}
 	}
-	return unclaimed
+	return claims
+}
+
+// receiveAdvertisement takes note of a neighbor advertisement. link may be nil.
+func (w *claimWatch) receiveAdvertisement(link *network.Interface, from net.HardwareAddr, packet []byte) {
+	if ip, ok := parseAdvertisement(packet); ok && link != nil && !bytes.Equal(from, link.MAC) {
+		w.noteClaim(linkAddress{link.Index, ip})
+	}
+}
+
+func (w *claimWatch) noteClaim(address linkAddress) {
+	if _, watched := w.claimed[address]; watched {
+		w.claimed[address] = true
+	}
 }
 
 // receive takes note of an ARP packet. link may be nil.
@@ -102,9 +131,7 @@ func (w *claimWatch) receive(link *network.Interface, packet []byte) {
 	if sender.IsUnspecified() && w.isOfNode(from) { // switches send duplicate address probes too, to track devices
 		claim.ip = arpTarget(packet)
 	}
-	if _, watched := w.claimed[claim]; watched {
-		w.claimed[claim] = true
-	}
+	w.noteClaim(claim)
 }
 
 // isOfNode reports whether another node has answered from a hardware address.
@@ -169,4 +196,9 @@ func addressOnLink(n config.Node, number int) netip.Addr {
 }
 
 // Close implements agents.ClaimWatch.
-func (w *claimWatch) Close() { w.socket.close() }
+func (w *claimWatch) Close() {
+	w.socket.close()
+	if w.ndp != nil {
+		w.ndp.close()
+	}
+}

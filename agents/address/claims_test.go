@@ -33,7 +33,7 @@ func watchClaims(t *testing.T, words []string, others ...string) agents.ClaimWat
 	return w
 }
 
-func awaitUnclaimed(t *testing.T, w agents.ClaimWatch, want ...bool) {
+func awaitClaims(t *testing.T, w agents.ClaimWatch, want ...agents.Claim) {
 	t.Helper()
 	eventually(t, func() bool { return slices.Equal(w.Poll(), want) })
 }
@@ -42,7 +42,7 @@ func awaitUnclaimed(t *testing.T, w agents.ClaimWatch, want ...bool) {
 func TestClaims(t *testing.T) {
 	h := cable(t, []string{"10.9.0.1/24", "2001:db8::1/64"}, []string{"10.9.0.2/24"})
 	w := watchClaims(t, []string{"10.9.0.100", "10.9.0.101", "10.9.0.102", "2001:db8::100"}, "10.9.0.2")
-	awaitUnclaimed(t, w, true, true, true, false)
+	awaitClaims(t, w, agents.Unclaimed, agents.Unclaimed, agents.Unclaimed, agents.ClaimUnknown)
 	reach(t, h, "10.9.0.102") // a client's request for an address is no claim
 
 	var theirs neighbours
@@ -55,12 +55,14 @@ func TestClaims(t *testing.T) {
 		if _, err := theirs.findDuplicate(t.Context(), nicNamed(t, "v1"), netip.MustParseAddr("10.9.0.100")); err != nil {
 			t.Error(err)
 		}
-		if err := theirs.announce(nicNamed(t, "v1"), netip.MustParseAddr("10.9.0.101")); err != nil {
-			t.Error(err)
+		for _, ip := range []string{"10.9.0.101", "2001:db8::100"} {
+			if err := theirs.announce(nicNamed(t, "v1"), netip.MustParseAddr(ip)); err != nil {
+				t.Error(err)
+			}
 		}
 	})
 	for range 2 * answerPolls {
-		awaitUnclaimed(t, w, false, false, true, false)
+		awaitClaims(t, w, agents.Claimed, agents.Claimed, agents.Unclaimed, agents.Claimed)
 	}
 }
 
@@ -68,8 +70,8 @@ func TestClaims(t *testing.T) {
 func TestClaimsNeedEveryNode(t *testing.T) {
 	h := cable(t, []string{"10.9.0.1/24"}, []string{"10.9.0.2/24", "10.9.0.3/32"})
 	w := watchClaims(t, []string{"10.9.0.100"}, "10.9.0.2", "10.9.0.3")
-	awaitUnclaimed(t, w, true)
+	awaitClaims(t, w, agents.Unclaimed)
 
 	h.Do(func() { unconfigure(t, "v1", "10.9.0.3/32") })
-	awaitUnclaimed(t, w, false)
+	awaitClaims(t, w, agents.ClaimUnknown)
 }

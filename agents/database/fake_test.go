@@ -44,6 +44,7 @@ type fake struct {
 	fill     func() error // is the work of Copy and Rewind
 
 	committedAlone bool
+	upgrading      bool // its package is being upgraded
 
 	lingersUntil time.Time // until then, a process of the unit outlives the stopped server
 
@@ -313,6 +314,11 @@ func (u fakeUnit) Prepare(context.Context) error              { return nil }
 func (u fakeUnit) Release(context.Context) error              { return nil }
 func (u fakeUnit) Stop(context.Context) error                 { return u.end("stop") }
 func (u fakeUnit) Kill(context.Context) error                 { return u.end("kill") }
+
+func (u fakeUnit) AwaitsPackage(context.Context) (awaits bool) {
+	u.f.set(func() { awaits = u.f.upgrading })
+	return awaits
+}
 
 func (u fakeUnit) end(how string) (err error) {
 	u.f.set(func() {

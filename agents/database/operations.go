@@ -161,6 +161,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	s := d.probe(ctx)
+	if c.Purpose == agents.CheckHealth && c.MayRestart && s.stopped() && d.unit.AwaitsPackage(ctx) {
+		return agents.Reportf(agents.Upgrading, "%w", errUpgrading)
+	}
 	if c.Purpose == agents.CheckHealth {
 		return d.monitor(ctx, s)
 	}

@@ -216,6 +216,12 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	if time.Now().Before(rc.nextBoot) {
 		return false
 	}
+	if rc.awaitsPackage(ctx) {
+		rc.bootErr = errUpgrading
+		rc.bootFindings = nil
+		rc.nextBoot = time.Now().Add(time.Second)
+		return false
+	}
 	if rc.nextBoot.IsZero() || time.Since(rc.nextBoot) > maxBootBackoff {
 		rc.bootBackoff = 0
 	}
@@ -347,4 +353,12 @@ func (d *database) peer(node string) (Peer, error) {
 		}
 	}
 	return Peer{}, diag.Errorf("%s is not a node of the group", node)
+}
+
+var errUpgrading = diag.New("the server is stopped for the upgrade of its package")
+
+func (rc *reconciler) awaitsPackage(ctx context.Context) bool {
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	return rc.unit.AwaitsPackage(limited)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"haven/agents"
 	"haven/cluster/replication"
 )
 
@@ -47,4 +48,26 @@ func TestAReplicaThatCannotBeQueriedIsReported(t *testing.T) {
 			f.did("follow 10.0.0.2")
 		})
 	}
+}
+
+func TestAServerIsNotStartedDuringTheUpgradeOfItsPackage(t *testing.T) {
+	play(t, replication.RoleStopped, func(f *fake) {
+		f.set(func() { f.upgrading = true })
+		f.assign(followN2)
+		f.pass(time.Minute)
+		f.did("")
+		if r := f.report(); r.Error != errUpgrading.Error() {
+			f.t.Errorf("during the upgrade: %+v", r)
+		}
+		call := &agents.Call{Group: "db", Resource: resource, Purpose: agents.CheckHealth, MayRestart: true}
+		if r := f.agent.Monitor(f.t.Context(), call); r.Outcome != agents.Upgrading {
+			f.t.Errorf("the monitor reports %+v", r)
+		}
+
+		f.set(func() { f.upgrading = false })
+		f.pass(2 * stepInterval)
+		if r := f.report(); r.Error != "" || r.Role != replication.RoleReplica {
+			f.t.Errorf("after the upgrade: %+v", r)
+		}
+	})
 }

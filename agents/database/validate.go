@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"haven/cluster/replication"
@@ -49,6 +50,10 @@ func (rc *reconciler) diagnoseBoot(ctx context.Context) []problem.Problem {
 func (rc *reconciler) reportFailedBoot() {
 	product, _, _ := strings.Cut(rc.engine, " ")
 	subject := diag.Own(cmp.Or(product, "the server"))
+	if errors.Is(rc.bootErr, errUpgrading) {
+		rc.setError("%v", rc.bootErr)
+		return
+	}
 	if len(rc.bootFindings) == 0 {
 		rc.setError("%s failed to start: %v", subject, rc.bootErr)
 		return

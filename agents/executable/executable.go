@@ -182,6 +182,7 @@ func (x *invocation) perform(ctx context.Context, action string, c *agents.Call)
 		codes := map[agents.Outcome]int{
 			agents.Running:      exitSuccess,
 			agents.Soft:         exitDegraded,
+			agents.Upgrading:    exitDegraded,
 			agents.Stopped:      exitNotRunning,
 			agents.Undetectable: exitNotRunning,
 		}

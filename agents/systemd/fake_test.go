@@ -144,7 +144,7 @@ func (w *fakeSystemd) dial(context.Context) (bus, error) {
 }
 
 func (w *fakeSystemd) newUnits() *Units {
-	return &Units{Root: w.root, dial: w.dial, isInstalling: func() bool { return w.isInstalling }}
+	return &Units{Root: w.root, dial: w.dial, mayHaveStopped: func(...string) bool { return w.isInstalling }}
 }
 
 func (w *fakeSystemd) agent(t *testing.T, name string) *Agent {

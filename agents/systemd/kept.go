@@ -60,7 +60,7 @@ func (x *KeptUnit) Watch(ctx context.Context, after time.Duration, untilEnd bool
 	defer t.close()
 	status := x.inspect(ctx, a, t)
 	if status.State.IsDown() {
-		status.Installing = x.units.IsInstalling()
+		status.Installing = a.isBeingUpgraded(status.Name)
 		status.ShuttingDown = t.isShuttingDown(ctx)
 	}
 	return status

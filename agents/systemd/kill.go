@@ -14,8 +14,8 @@ var (
 	_ agents.Killer = (*script)(nil)
 )
 
-// Kill sends SIGKILL to the processes of the unit and of its members. It spares a unit that forbids this, and one that
-// only its stop command can end, such as a container.
+// Kill sends SIGKILL to the processes of the unit and of its members. It spares a unit that forbids this, one that
+// only its stop command can end, such as a container, and the job of a timer until the next period.
 func (a *Agent) Kill(ctx context.Context) error {
 	t := a.units.session()
 	defer t.close()
@@ -26,7 +26,9 @@ func (a *Agent) Kill(ctx context.Context) error {
 	killErr := t.kill(ctx, s)
 	members, err := t.members(ctx, s, nil)
 	for _, m := range members {
-		killErr = errors.Join(killErr, t.kill(ctx, m.state))
+		if _, isSpared := a.spareDeadline(ctx, t, m); !isSpared {
+			killErr = errors.Join(killErr, t.kill(ctx, m.state))
+		}
 	}
 	return errors.Join(killErr, err)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -115,7 +116,7 @@ func TestMonitorWaitsForAPackageManager(t *testing.T) {
 		var installing atomic.Bool
 		u := w.put(&unit{ID: web, SendSIGKILL: true})
 		a := w.agent(t, "web")
-		a.units.isInstalling = installing.Load
+		a.units.mayHaveStopped = func(names ...string) bool { return installing.Load() && slices.Contains(names, "web") }
 		expect := func(what, active string, want agents.Outcome, calls string) {
 			t.Helper()
 			w.set(u, func(u *unit) { u.Active = active })
@@ -128,18 +129,18 @@ func TestMonitorWaitsForAPackageManager(t *testing.T) {
 		expect("stopped by hand", "inactive", agents.Stopped, "")
 		installing.Store(true)
 		expect("crashed", "failed", agents.Stopped, "")
-		expect("stopped by the package", "inactive", agents.Soft, "")
+		expect("stopped by the package", "inactive", agents.Upgrading, "")
 		if !a.IsRestarting(t.Context()) {
 			t.Error("the wait does not count as a restart")
 		}
 		time.Sleep(stallTimeout)
 		expect("the package manager hangs", "inactive", agents.Running, "start "+web)
-		expect("the next upgrade", "inactive", agents.Soft, "")
+		expect("the next upgrade", "inactive", agents.Upgrading, "")
 		installing.Store(false)
 		expect("the package has not started it", "inactive", agents.Running, "start "+web)
 		installing.Store(true)
 		w.set(u, func(u *unit) { u.Result, u.Started, u.StopBegan, u.MainEnded = "exit-code", 1, 2, 3 })
-		expect("it has exited with 143 in its package's stop", "failed", agents.Soft, "")
+		expect("it has exited with 143 in its package's stop", "failed", agents.Upgrading, "")
 	})
 }
 

@@ -95,6 +95,9 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Missing("stop: %w", err)
 	}
+	if c.SparesJob {
+		members = a.spareJob(ctx, t, members, c.Log)
+	}
 	left := cmp.Or(c.Resource.StopTimeout, agents.ScriptTiming.Stop)
 	if deadline, ok := ctx.Deadline(); ok {
 		left = time.Until(deadline)

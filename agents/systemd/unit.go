@@ -25,8 +25,8 @@ type Units struct {
 	dial func(context.Context) (bus, error) // nil: dial
 	idle idleConnection                     // used only with dial
 
-	isInstalling func() bool // nil: packagelock.IsInstalling
-	history      history
+	mayHaveStopped func(names ...string) bool // nil: packagelock.MayHaveStopped
+	history        history
 
 	reloads      reloads
 	targetActive atomic.Bool // this daemon has activated the target

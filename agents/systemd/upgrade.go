@@ -2,6 +2,8 @@ package systemd
 
 import (
 	"context"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"haven/agents"
@@ -10,20 +12,45 @@ import (
 
 // Many packages stop their unit, replace its files, and start it at the end. If Haven started the unit in between, the
 // package's start would do nothing, and the old program or settings would stay in use. So a unit that is cleanly stopped
-// while a package manager is at work counts as being restarted by hand. Haven starts it when the package manager has
-// finished, because Debian's packages do not start a disabled unit, or when the time for such a restart is over.
+// while its package is being changed is not started on this node. Haven starts it when the package is configured, because
+// Debian's packages do not start a disabled unit, or when the time for such a restart is over.
 
-// awaitsPackageManager reports whether a unit that should run, and has stopped cleanly, must be left alone for now.
-func (u *Units) awaitsPackageManager(unit string, limit time.Duration) bool {
-	return u.IsInstalling() && u.history.beginUpgrade(unit) < limit
+// awaitsPackage reports whether a unit that should run, and has stopped cleanly, must be left alone for now.
+func (a *Agent) awaitsPackage(s state, limit time.Duration) bool {
+	return a.isBeingUpgraded(s.ID) && a.units.history.beginUpgrade(a.unit) < limit
 }
 
-// IsInstalling reports whether a package manager is at work on this machine.
-func (u *Units) IsInstalling() bool {
-	if u.isInstalling != nil {
-		return u.isInstalling()
+// isBeingUpgraded reports whether a package that could have stopped the unit has yet to be configured. id is the unit's
+// own name, because the one in the configuration may be an alias.
+func (a *Agent) isBeingUpgraded(id string) bool {
+	mayHaveStopped := packagelock.MayHaveStopped
+	if a.units.mayHaveStopped != nil {
+		mayHaveStopped = a.units.mayHaveStopped
 	}
-	return packagelock.IsInstalling()
+	return mayHaveStopped(serviceName(a.unit), serviceName(id))
+}
+
+// serviceName returns a unit's name without its instance and type, as a package's script would write it.
+func serviceName(unit string) string {
+	name, _, _ := strings.Cut(strings.TrimSuffix(unit, filepath.Ext(unit)), "@")
+	return name
+}
+
+// AwaitsPackage reports whether the service is stopped for the upgrade of its package, and must not be started yet. The
+// result is false if systemd does not answer.
+func (s *Service) AwaitsPackage(ctx context.Context) (awaits bool) {
+	a := &s.agent
+	_ = s.withSession(func(t *session) error {
+		current, err := t.inspect(ctx, a.unit)
+		isUpgraded := err == nil && current.isStoppedWithoutCrash() && a.isBeingUpgraded(current.ID)
+		if isUpgraded {
+			awaits = a.units.history.beginUpgrade(a.unit) < stallTimeout
+		} else {
+			a.units.history.endUpgrade(a.unit)
+		}
+		return err
+	})
+	return awaits
 }
 
 // hasFailedInItsStop reports whether a unit counts as failed only because of its exit code in a stop that somebody has asked
@@ -52,8 +79,8 @@ func (a *Agent) followUpgrade(ctx context.Context, t *session, c *agents.Call, s
 		history.endUpgrade(a.unit)
 		return agents.Report{}, false
 	}
-	if a.units.awaitsPackageManager(a.unit, restartLimit(c)) {
-		return agents.Reportf(agents.Soft, "%s is stopped while a package manager is at work", a.unit), true
+	if a.awaitsPackage(s, restartLimit(c)) {
+		return agents.Reportf(agents.Upgrading, "%s is stopped for the upgrade of its package", a.unit), true
 	}
 	if !history.isInUpgrade(a.unit) {
 		return agents.Report{}, false

@@ -34,6 +34,7 @@ func NodeTypes(active func(ctx context.Context, unit string) error) map[config.C
 			return &nodeProbe{
 				description: string(kind) + " " + t.Subject,
 				query:       func(ctx context.Context) error { return test(ctx, t.Subject) },
+				asksSystemd: kind == config.CheckUnit,
 			}, nil
 		}
 	}
@@ -46,7 +47,12 @@ type nodeProbe struct {
 	description string
 	query       func(context.Context) error
 	pending     chan error // of the running query; nil if there is none
+	// asksSystemd makes a timeout doubt instead of a failure. systemd answers nobody during a daemon-reload, while its
+	// units keep working.
+	asksSystemd bool
 }
+
+var errTimedOut = diag.New("timed out")
 
 func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 	select {
@@ -63,7 +69,11 @@ func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 					answer <- diag.Errorf("the check panicked: %v", r)
 				}
 			}()
-			answer <- p.query(ctx)
+			err := p.query(ctx)
+			if err != nil && ctx.Err() != nil {
+				err = errTimedOut
+			}
+			answer <- err
 		}()
 	}
 	var err error
@@ -71,12 +81,17 @@ func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 	case err = <-p.pending:
 		p.pending = nil
 	case <-ctx.Done():
-		err = diag.Errorf("%s: timed out", diag.Own(p.description))
+		err = errTimedOut
 	}
-	if err != nil {
-		return checks.Result{Reason: err.Error(), Cause: diag.Cause(err), Weight: checks.NoWeight, Unable: process.IsShortage(err)}
+	if err == nil {
+		return checks.Result{OK: true, Weight: checks.NoWeight}
 	}
-	return checks.Result{OK: true, Weight: checks.NoWeight}
+	isUnable := process.IsShortage(err)
+	if errors.Is(err, errTimedOut) {
+		isUnable = p.asksSystemd
+		err = diag.Errorf("%s: %w", diag.Own(p.description), err)
+	}
+	return checks.Result{Reason: err.Error(), Cause: diag.Cause(err), Weight: checks.NoWeight, Unable: isUnable}
 }
 
 // commandLength is how much of a program's name the kernel keeps.

@@ -190,6 +190,24 @@ func TestQuestionHangs(t *testing.T) {
 	})
 }
 
+// A daemon-reload keeps systemd from answering, while its units keep working.
+func TestSilentSystemdIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := func(ctx context.Context, _ string) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		probe, _ := NodeTypes(silent)[config.CheckUnit](checks.Target{Subject: "nginx"}, checks.Options{})
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if result := probe.Probe(ctx); !result.Unable || result.Reason != "unit nginx: timed out" {
+				t.Errorf("got %+v", result)
+			}
+			cancel()
+		}
+	})
+}
+
 // next returns the next report.
 func next(t *testing.T, events <-chan protocol.Event) protocol.Checked {
 	t.Helper()

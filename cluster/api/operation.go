@@ -35,6 +35,9 @@ const (
 	// Restarting is a monitor of a service that an administrator or an upgrade is restarting, and that does not serve
 	// its clients yet. Like Soft, it counts as no failure.
 	Restarting Outcome = "restarting"
+	// Upgrading is a monitor of a service that its package has stopped for an upgrade. It counts as no failure, but the
+	// group moves if another node is ready.
+	Upgrading Outcome = "upgrading"
 	// AddressInUse is a start that found its address in use by another machine. The start is retried for as long as the
 	// previous owner may still hold the address. Agents report this outcome as agents.Contested.
 	AddressInUse Outcome = "contested"

@@ -89,6 +89,7 @@ const (
 	ReasonUnplugged         ReasonCode = "unplugged" // the node has lost both the link of the virtual IPs and contact with the peer
 
 	ReasonStorageHung ReasonCode = "storage-hung" // a disk of the group does not respond on the node
+	ReasonInstalling  ReasonCode = "installing"   // a package manager is changing packages on the node
 	ReasonLocalData   ReasonCode = "local-data"   // a database or mail server has its data on the local disk of another node
 )
 
@@ -99,7 +100,7 @@ func (r Reason) Excludes() bool {
 	case ReasonSilent, ReasonNotIn, ReasonStandby, ReasonBanned, ReasonFailed, ReasonMaintenance, ReasonNoPing,
 		ReasonNoWatchdog, ReasonUnfit, ReasonOlder, ReasonMissingDependency, ReasonNeeds, ReasonDisk, ReasonShortage,
 		ReasonBehind, ReasonResetting, ReasonStrict, ReasonApart, ReasonPromotionRank, ReasonUnplugged, ReasonStorageHung,
-		ReasonLocalData:
+		ReasonLocalData, ReasonInstalling:
 		return true
 	}
 	return false

@@ -140,6 +140,7 @@ func (c *choice) avoidLastResorts() {
 	}
 	c.avoidShortages()
 	c.avoidFailedDisks()
+	c.avoidInstallations()
 	c.avoidLowerRanks()
 	c.avoidUnfitOwner()
 }
@@ -152,11 +153,26 @@ func (c *choice) avoidUnfitOwner() {
 	if !owner.eligible() || owner.Copy.Unfit == "" {
 		return
 	}
-	canServe := func(o *option) bool {
-		return o != owner && o.Copy.Rank == 0 && !o.LinkDown && !o.Shortage && o.Suspected == "" && !o.FailedStart
-	}
-	if c.anyEligible(canServe) {
+	if c.anyEligible(func(o *option) bool { return o != owner && o.canServe() }) {
 		owner.exclude(ReasonOn(owner.Node, ReasonUnfit, "its data", owner.Copy.Unfit))
+	}
+}
+
+// canServe reports whether nothing is known that could keep an eligible node from serving the group's clients.
+func (o *option) canServe() bool {
+	return o.Copy.Rank == 0 && !o.LinkDown && !o.Shortage && o.Suspected == "" && !o.FailedStart
+}
+
+// avoidInstallations lets a node whose packages are being changed have the group only as a last resort. So the group
+// leaves an owner on which a package has stopped a service, unless the other nodes are being upgraded too.
+func (c *choice) avoidInstallations() {
+	if !c.anyEligible(func(o *option) bool { return !o.Installing && o.canServe() }) {
+		return
+	}
+	for i := range c.options {
+		if o := &c.options[i]; o.eligible() && o.Installing && !c.ownsOnlyCopy(o) {
+			o.exclude(Reason{Node: o.Node, Code: ReasonInstalling, Text: "packages are being installed on " + o.Node})
+		}
 	}
 }
 

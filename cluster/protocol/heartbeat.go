@@ -64,6 +64,7 @@ type Condition struct {
 	Leaving        bool          `json:"x,omitempty"`
 	Disk           DiskState     `json:"z,omitzero"`   // the disk of this node's store
 	Shortage       bool          `json:"sh,omitempty"` // see ShortageChanged
+	Installing     bool          `json:"in,omitempty"` // see InstallationChanged
 	DuplicateNodes []string      `json:"t2,omitempty"` // the node names that this node hears from two machines
 	Hardware       api.Hardware  `json:"hw,omitzero"`  // set until this node has joined
 
@@ -110,7 +111,7 @@ func (c *Condition) Differs(d *Condition) bool {
 	switch {
 	case c.Probed != d.Probed, c.Leaving != d.Leaving, c.Watchdog != d.Watchdog:
 		return true
-	case c.NoPing != d.NoPing, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
+	case c.NoPing != d.NoPing, c.Installing != d.Installing, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
 		return true
 	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.Softdog != d.Softdog, c.Mark != d.Mark:
 		return true

@@ -43,6 +43,9 @@ type Operation struct {
 	// Urgent means that recovery from a fault waits for this Stop. A systemd unit then gets its own stop timeout only for
 	// as long as the unit is doing work.
 	Urgent bool `json:"urgent,omitempty"`
+	// SparesJob means that the Stop of a timer leaves its running job alone until the next period. The log keeps any other
+	// node from beginning the job before then.
+	SparesJob bool `json:"spares_job,omitempty"`
 	// MayRestart means that a Monitor may start the resource again after an end that is no failure. To the core, the
 	// resource has then been running all the time, so that start needs no permission of its own.
 	MayRestart bool `json:"may_restart,omitempty"`

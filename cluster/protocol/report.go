@@ -62,6 +62,8 @@ type GroupReport struct {
 	Soft bool `json:"c,omitempty"`
 	// NoLink means that all addresses of the group have a soft failure, or had one until a few seconds ago.
 	NoLink bool `json:"nl,omitempty"`
+	// Upgrading means that a service waits for the upgrade of its package.
+	Upgrading bool `json:"ug,omitempty"`
 	// Missing names a program, interface or device that is known to be missing, or is empty.
 	Missing string `json:"l,omitempty"`
 	// Inspection is the result of inspecting the group in the configuration with digest InspectedDigest:
@@ -137,6 +139,8 @@ func SameReport(x, y *GroupReport) bool {
 	case x.OnlyInDoubt != y.OnlyInDoubt, x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures), !slices.Equal(x.StrayStorage, y.StrayStorage):
+		return false
+	case x.Upgrading != y.Upgrading:
 		return false
 	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence, x.Start != y.Start, x.ProbedFor != y.ProbedFor:
 		return false

@@ -20,7 +20,7 @@ type Status struct {
 	SinceStart  time.Duration // since the unit has last become active
 	SinceChange time.Duration // since its state has last changed, for example by a reload
 
-	// Installing means that a package manager is at work, and ShuttingDown that the machine is shutting down. They are
+	// Installing means that the unit's package is being upgraded, and ShuttingDown that the machine is shutting down. They are
 	// set only for a watched unit that is down.
 	Installing, ShuttingDown bool
 }

@@ -10,8 +10,8 @@ import (
 	"haven/cmd/haven/internal/clitest"
 )
 
-// renew restarts the daemon in maintenance. It then ends the maintenance, unless the node
-// was in maintenance before.
+// renew announces the restart, unless the node is in maintenance. Before the cluster version has that request, it restarts
+// the daemon in a maintenance of its own.
 func TestRenew(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -23,7 +23,11 @@ func TestRenew(t *testing.T) {
 		code    int
 		says    string
 	}{
-		{name: "all is well", done: "maintenance restart ready"},
+		{name: "all is well", done: "renew restart"},
+		{name: "a member has the previous version", before: func(s *api.Status) { s.ClusterVersion = api.PreviousVersion },
+			done: "maintenance restart ready"},
+		{name: "the new daemon does not join", before: func(s *api.Status) { s.Nodes[0].LeaseWaived = true }, done: "renew restart",
+			code: 124, says: "has not joined the cluster"},
 		{name: "in maintenance already", before: func(s *api.Status) { s.Nodes[0].Maintenance = true }, done: "restart",
 			says: "havend has been restarted on n1"},
 		{name: "a voter is away", before: func(s *api.Status) { s.Nodes[2].State = "offline" }, code: 75, says: "w1 is offline"},
@@ -32,11 +36,12 @@ func TestRenew(t *testing.T) {
 			s.Maintenance = true
 		}},
 		{name: "the next daemon would not start", next: errors.New("newer format"), code: 1, says: "newer format"},
-		{name: "no quorum", refuses: api.RequestMaintenance, done: "maintenance", code: 106, says: "refused"},
-		{name: "the new version does not start", fails: errors.New("exit status 1"), done: "maintenance restart", code: 1, says: "services keep running"},
+		{name: "no quorum", refuses: api.RequestRenew, done: "renew", code: 106, says: "refused"},
+		{name: "the new version does not start", fails: errors.New("exit status 1"), done: "renew restart", code: 1, says: "services keep running"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := clitest.Office()
+			s.ClusterVersion = api.NewestVersion
 			if c.before != nil {
 				c.before(&s)
 			}
@@ -57,7 +62,7 @@ func TestRenew(t *testing.T) {
 				done = append(done, "restart")
 				return c.fails
 			}
-			text, code := x.Haven(t, "node", "renew")
+			text, code := x.Haven(t, "node", "renew", "--timeout", "500ms")
 			if code != c.code || strings.Join(done, " ") != c.done || !strings.Contains(text, c.says) {
 				t.Errorf("did %q, exit code %d:\n%s", done, code, text)
 			}

@@ -113,8 +113,7 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	if reason := c.whyDiskStuck(g, node); reason.Code != "" {
 		return reason
 	}
-	restarting := g.Restart || g.LineChanged() || g.Interrupted != ""
-	if restarting && node == g.Last {
+	if restartsOn(g, node) {
 		return api.Reason{}
 	}
 	return pl.whyNoNewGroups(node, p)
@@ -357,7 +356,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: pl.coordinator.log.State.WhyOutdated(g, node),
 			MayUsePeer: pl.mayUsePeer(g, node), FailedStart: hasFailedStart(g, node),
 			Checks: pl.fitness(g, node), Shortage: pl.hasShortage(g, node), Disk: c.diskFault(node),
-			LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(c.Self, node),
+			Installing: pl.isInstalling(g, node), LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(c.Self, node),
 		})
 	}
 	if g.HasDatabase() {
@@ -450,6 +449,21 @@ func (pl *placer) whyUnavailable(g *state.Group, node string) api.Reason {
 // has nothing to start, and is exempt.
 func (pl *placer) hasShortage(g *state.Group, node string) bool {
 	return pl.coordinator.peers.condition(node).Shortage && !pl.mayBeRunning(g, node)
+}
+
+// isInstalling returns placement.Candidate.Installing. A restart that an operator or the configuration has asked for stays
+// on its node, because a package's script may be what asks.
+func (pl *placer) isInstalling(g *state.Group, node string) bool {
+	c := pl.coordinator
+	if node == g.Owner {
+		return c.ownersReport(g).Upgrading
+	}
+	return c.peers.condition(node).Installing && !restartsOn(g, node)
+}
+
+// restartsOn reports whether a group has stopped on the node only to be started again.
+func restartsOn(g *state.Group, node string) bool {
+	return node == g.Last && (g.Restart || g.LineChanged() || g.Interrupted != "")
 }
 
 // mayBeRunning reports whether the node is the owner, and either runs the group or has not reported the group's state

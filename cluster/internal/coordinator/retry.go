@@ -45,8 +45,7 @@ func (retry *retryState) count() int {
 }
 
 // keepsWorkingPart reports whether a group that has failed on all nodes stays on the owner, because one of the group's
-// services or storage resources is still running. Virtual IPs alone are no reason to stay, because no service would
-// answer the clients.
+// services or storage resources is still running.
 func (c *Coordinator) keepsWorkingPart(g *state.Group, p placement.Decision) bool {
 	onlyFailuresExclude := p.Node == "" && p.Wait == "" && p.On(g.Owner).Code == placement.ReasonFailed
 	if !onlyFailuresExclude || len(g.Blocks) > 0 || slices.Contains(p.Taken, g.Owner) || g.FailedOn(g.Owner) == nil {
@@ -62,7 +61,8 @@ func (c *Coordinator) keepsWorkingPart(g *state.Group, p placement.Decision) boo
 	return c.worksOnlyUpTo(g, failed.Name)
 }
 
-// worksOnlyUpTo reports whether a resource is down on the owner, while a service or storage before it is running.
+// worksOnlyUpTo reports whether a resource is down on the owner, while a service or storage before it is running. A
+// virtual IP counts too if the group needs a check, because the service behind that check answers the clients.
 func (c *Coordinator) worksOnlyUpTo(g *state.Group, resource string) bool {
 	resources := c.ownersReport(g).Resources
 	if slices.ContainsFunc(resources, func(r api.ResourceStatus) bool { return r.Name == resource && r.State == api.ResourceRunning }) {
@@ -72,7 +72,7 @@ func (c *Coordinator) worksOnlyUpTo(g *state.Group, resource string) bool {
 		if r.Name == resource || r.State != api.ResourceRunning {
 			break // the later resources depend on this one
 		}
-		if def, _ := g.Resource(r.Name); !def.Address {
+		if def, _ := g.Resource(r.Name); !def.Address || len(g.Spec.Needs) > 0 {
 			return true
 		}
 	}
@@ -93,14 +93,14 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	}
 
 	node := g.NextRetry(p, retry.count())
-	why := "it has failed on all nodes, and its failure on that node is the oldest"
+	reason := name + " is being retried on " + node + ": it has failed on all nodes, and its failure on that node is the oldest"
 	switch {
 	case cannotMove:
 		node = g.Owner
-		why = "it cannot move, because a stop has failed on another node"
+		reason = name + " is being retried on " + node + ": it cannot move, because a stop has failed on another node"
 	case partlyWorks:
 		node = g.Owner
-		why = "it has failed on all nodes, and some of its resources are running on that node"
+		reason = name + " stays on " + node + ", where a part of it works: the rest has failed on all nodes, and is being retried"
 	}
 	if node == "" {
 		return
@@ -118,11 +118,7 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	retry.due = 0
 	for _, f := range g.Failures {
 		if f.Node == node && f.Check == "" {
-			r := &state.ExpireFailuresRecord{
-				Group: name, Node: node, Resource: f.Resource,
-				Reason: name + " is being retried on " + node + ": " + why,
-			}
-			c.proposeOnce(r)
+			c.proposeOnce(&state.ExpireFailuresRecord{Group: name, Node: node, Resource: f.Resource, Reason: reason})
 		}
 	}
 }

@@ -27,6 +27,7 @@ var sharedWithSandbox = map[string]string{
 	"released":       onlyActions,
 	"losingReplicas": onlyActions,
 	"dryRuns":        onlyActions,
+	"restarts":       onlyActions,
 	"timedMoves":     onlyActions,
 	"stalledMoves":   onlyActions,
 	"hangs":          onlyActions,

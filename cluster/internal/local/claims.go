@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"haven/cluster/protocol"
+	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -15,7 +16,8 @@ import (
 // ARP tells these cases from a real takeover. A node that takes over a virtual IP first sends an ARP probe, which is
 // called a claim, and starts nothing while another host answers. So as long as all other nodes are on the link of a
 // group's first address, and none has claimed that address, the group runs nowhere else. The owner keeps the group for
-// that long, if such evidence is sufficient for the group (state.Group.MayKeepUnclaimed).
+// that long, if such evidence is sufficient for the group (state.Group.MayKeepUnclaimed). And a claim tells an owner that
+// is stopping a group that the stop cannot wait.
 
 // claimPhase says whether the driver watches for claims.
 type claimPhase int
@@ -31,6 +33,7 @@ type claimWatch struct {
 	local     *Node
 	phase     claimPhase
 	unclaimed []string      // the groups of the newest protocol.Unclaimed, sorted
+	claimed   []string      // likewise
 	reported  clock.Instant // when the newest protocol.Unclaimed arrived, or the watch began
 }
 
@@ -49,7 +52,7 @@ func (w *claimWatch) update() {
 	}
 }
 
-// begin asks the driver to watch the first address of each group that could be kept.
+// begin asks the driver to watch the first address of each group that another node could start at once.
 func (w *claimWatch) begin() {
 	ln := w.local
 	w.phase = claimsSettled
@@ -62,8 +65,11 @@ func (w *claimWatch) begin() {
 	watch := protocol.WatchClaims{Interval: ln.consensus.Keepalive() / 2}
 	for _, lg := range ln.sortedGroups() {
 		g := ln.loggedGroup(lg)
-		if g != nil && g.Owner == ln.Self && lg.active() && g.MayKeepUnclaimed(ln.consensus.Log.State, ln.Self) {
-			watch.Addresses = append(watch.Addresses, protocol.GroupAddress{Group: lg.name, Resource: g.Spec.Resources[0]})
+		if g == nil || g.Owner != ln.Self || !lg.active() || !g.Spec.MayOverlap() {
+			continue
+		}
+		if i := slices.IndexFunc(g.Spec.Resources, func(r config.Resource) bool { return r.Address }); i >= 0 {
+			watch.Addresses = append(watch.Addresses, protocol.GroupAddress{Group: lg.name, Resource: g.Spec.Resources[i]})
 		}
 	}
 	if len(watch.Addresses) == 0 {
@@ -87,30 +93,43 @@ func (w *claimWatch) end(next claimPhase) {
 		w.local.Emit(protocol.WatchClaims{})
 	}
 	w.phase = next
-	w.setUnclaimed(nil)
+	w.setEvidence(nil, nil)
 }
 
-// handleUnclaimed records the groups for which the driver has seen no claim.
+// handleUnclaimed records the groups for which the driver has seen a claim, and those for which it would have seen one.
 func (w *claimWatch) handleUnclaimed(ev protocol.Unclaimed) {
+	ln := w.local
 	if w.phase != claimsWatched {
 		return
 	}
-	w.reported = w.local.Now
-	w.setUnclaimed(slices.Sorted(slices.Values(ev.Groups)))
-	if len(ev.Groups) == 0 && w.local.leaseExpired {
-		w.end(claimsSettled) // the groups stop now, and cannot start without a lease
+	w.reported = ln.Now
+	unclaimed := slices.Sorted(slices.Values(ev.Groups))
+	if ln.leaseExpired {
+		// The driver may have missed a claim while the other nodes did not answer.
+		unclaimed = slices.DeleteFunc(unclaimed, func(group string) bool { return !w.isUnclaimed(group) })
+	}
+	w.setEvidence(unclaimed, slices.Sorted(slices.Values(ev.Claimed)))
+	if ln.leaseExpired && ln.index.active.empty() {
+		w.end(claimsSettled) // no group can start without a lease
 	}
 }
 
-func (w *claimWatch) setUnclaimed(groups []string) {
-	if !slices.Equal(groups, w.unclaimed) {
-		w.unclaimed = groups
-		w.local.Invalidate() // see updateKeepPolicy and updateLifetimes
+func (w *claimWatch) setEvidence(unclaimed, claimed []string) {
+	if !slices.Equal(unclaimed, w.unclaimed) || !slices.Equal(claimed, w.claimed) {
+		w.unclaimed = unclaimed
+		w.claimed = claimed
+		w.local.Invalidate() // see updateKeepPolicy, updateLifetimes and killIfOverdue
 	}
 }
 
 // isUnclaimed reports whether ARP shows that no other node has taken a group over.
 func (w *claimWatch) isUnclaimed(group string) bool {
 	_, found := slices.BinarySearch(w.unclaimed, group)
+	return found
+}
+
+// isClaimed reports whether another machine has probed for a group's address, or uses it.
+func (w *claimWatch) isClaimed(group string) bool {
+	_, found := slices.BinarySearch(w.claimed, group)
 	return found
 }

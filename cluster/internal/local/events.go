@@ -36,6 +36,8 @@ func (ln *Node) Handle(ev protocol.Event) {
 		ln.handleLifetimeSet(ev)
 	case protocol.Unclaimed:
 		ln.claims.handleUnclaimed(ev)
+	case protocol.CarrierChanged:
+		ln.handleCarrier(ev)
 	case protocol.FenceResult:
 		ln.fencer.handleResult(ev)
 	case protocol.FenceHealth:
@@ -54,6 +56,8 @@ func (ln *Node) handleCondition(ev protocol.Event) {
 		ln.problems = ev.Problems
 	case protocol.ShortageChanged:
 		ln.shortage = ev.Short
+	case protocol.InstallationChanged:
+		ln.installing = ev.InProgress
 	case protocol.DisksReported:
 		ln.disks = ev.Disks
 	case protocol.Identified:

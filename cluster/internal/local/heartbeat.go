@@ -94,6 +94,7 @@ func (ln *Node) Condition() protocol.Condition {
 		NoPing:           ln.noPing,
 		Disk:             ln.consensus.DiskState(),
 		Shortage:         ln.shortage,
+		Installing:       ln.installing,
 		OldLease:         ln.hasOldLease(),
 		Leaving:          ln.Leaving,
 		Overruled:        ln.consensus.Rejoin().Overruled,

@@ -47,7 +47,7 @@ func (ln *Node) SetView(view *api.Status) {
 
 // restartIfHung follows an examination of a unit whose check fails.
 func (x *instance) restartIfHung(status unitstate.Status) {
-	if !x.isKept() || !x.isHung(status) || x.awaitsMove() {
+	if !x.isKept() || !x.isHung(status) || x.awaitsMove() || x.failsToStartElsewhere() {
 		x.onCheck(restartRefused)
 		return
 	}
@@ -62,6 +62,14 @@ func (x *instance) restartIfHung(status unitstate.Status) {
 func (x *instance) isHung(status unitstate.Status) bool {
 	hasWorked := status.SinceStart > x.sincePassed()
 	return status.State == unitstate.Active && hasWorked && x.finding.state != api.InstanceRestarting
+}
+
+// failsToStartElsewhere reports whether the unit is down on another node, and does not come up there. The cause may be
+// common to all nodes, such as a name that cannot be resolved, and a restart would then end an instance that still serves.
+func (x *instance) failsToStartElsewhere() bool {
+	return slices.ContainsFunc(x.local.view.Checks, func(result api.CheckStatus) bool {
+		return result.Name == x.def.Name && result.Instance == api.InstanceDown
+	})
 }
 
 // awaitsMove reports whether one of the instance's groups may be on its way to this node, or is here and may still leave.

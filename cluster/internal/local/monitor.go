@@ -323,6 +323,8 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		lr.reason = ev.Reason
 	case ev.Outcome == api.Soft || ev.Outcome == api.Restarting:
 		soft = ev.Reason
+	case ev.Outcome == api.Upgrading:
+		soft = ln.upgradeFound(lg, lr, ev)
 	case ev.Outcome == api.Expired:
 		ln.addressExpired(lg, lr, ev.Reason)
 	case ln.ownedElsewhere(lg):
@@ -334,6 +336,24 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		ln.monitorFailed(lg, lr, ev)
 	}
 	ln.setSoftFailure(lg, lr, soft, ev.Outcome)
+}
+
+// upgradeFound handles a monitor that has found a resource stopped by its package, and returns the soft failure. The
+// agent starts a service again by itself, unless the coordinator has moved the group. The primary of a database has ended,
+// though, and only an election can start another one.
+func (ln *Node) upgradeFound(lg *localGroup, lr *localResource, ev protocol.Result) (soft string) {
+	if lr.def.Replication == "" {
+		return ev.Reason
+	}
+	lr.reason = ev.Reason
+	lr.on(monitorFoundFault)
+	ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+ev.Reason)
+	return ""
+}
+
+// isUpgrading reports whether the resource should run, but waits for its package.
+func (lr *localResource) isUpgrading() bool {
+	return lr.phase == resourceRunning && lr.lastOutcome == api.Upgrading
 }
 
 // monitorFailed handles a monitor that has found a running resource stopped, broken or unhealthy.

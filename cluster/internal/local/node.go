@@ -56,10 +56,11 @@ type Node struct {
 	answers          answerState                   // accessed only through syncAnswers
 
 	// These fields hold the driver's newest reports on the condition of this machine.
-	hardware *api.Hardware     // nil until protocol.Identified
-	noPing   bool              // this node reaches none of the ping hosts
-	shortage bool              // see protocol.ShortageChanged
-	problems []problem.Problem // see protocol.Observed
+	hardware   *api.Hardware     // nil until protocol.Identified
+	noPing     bool              // this node reaches none of the ping hosts
+	shortage   bool              // see protocol.ShortageChanged
+	installing bool              // see protocol.InstallationChanged
+	problems   []problem.Problem // see protocol.Observed
 
 	disks       map[string]protocol.DiskReport    // see protocol.DisksReported
 	copies      map[string]copySample             // by storage name; see copyOf
@@ -69,6 +70,7 @@ type Node struct {
 
 	catchUp  catchUp
 	claims   claimWatch
+	carrier  carrier
 	leave    leaveProgress
 	restart  restartProgress
 	fencer   fencer

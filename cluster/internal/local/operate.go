@@ -126,13 +126,13 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateAdoption(lg)
 	ln.expireInterference(lg)
 	ln.updateKeepPolicy(lg)
-	ln.killIfOverdue(lg)
 	ln.updateDatabase(lg)
 	ln.updateConnections(lg)
 	ln.updateLink(lg)
 	ln.updateDisk(lg)
 	ln.updateSelfFencing(lg)
 	ln.updateDisplacement(lg)
+	ln.killIfOverdue(lg)
 	ln.updateStrayStorage(lg)
 	ln.updatePredecessor(lg)
 	ln.updateProbeRequest(lg)
@@ -146,7 +146,7 @@ func (ln *Node) advance(lg *localGroup) {
 		return
 	}
 
-	outdated := lg.allStopped() && !ln.catchUp.trusts(lg.def)
+	outdated := lg.allStopped() && !ln.catchUp.trusts(lg.def) && !(ln.hasJoined() && ln.restartsWithoutLease(lg))
 	if outdated || lg.retired() || lg.phase == groupSuperseded {
 		lg.leaseExpired = false
 		lg.on(groupStartWithdrawn)
@@ -468,6 +468,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			staysStopped := ln.staysStopped(lg, lr)
 			op.Restart = lr.def.Address && restarts[lr.def.Name] && !staysStopped
 			op.Urgent = urgent
+			op.SparesJob = ln.hasLostGroup(lg)
 			op.Moves = !restarts[lr.def.Name] && !staysStopped && ln.shouldRunSomewhere(lg, lr)
 		}
 		if a != api.Stop {

@@ -105,6 +105,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	ln.reportHooks(lg, &rep)
 	rep.SelfFencing = lg.selfFencing.finding
 	rep.SelfFencingConfig = lg.selfFencing.revision.Config
+	rep.Upgrading = slices.ContainsFunc(lg.resources, (*localResource).isUpgrading)
 	rep.NoLink = lg.link.unusable
 	rep.Disk = lg.disk.DiskReport
 	rep.Database = ln.reportDatabase(lg)
@@ -154,7 +155,7 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Reason:      cmp.Or(lr.softFailure, lr.missing, lr.reason),
 		Output:      lr.output,
 		Recovering:  recovering,
-		Restarting:  running && lr.lastOutcome == api.Restarting && lr.softFailure != "",
+		Restarting:  running && lr.lastOutcome == api.Restarting && lr.softFailure != "" || lr.isUpgrading(),
 		Unchecked:   lr.softFailure != "" && lr.lastOutcome == api.Unable,
 		Check:       lr.checkState(inMaintenance),
 		Unmonitored: running && lr.probe.lacksStatus() && lr.def.Check == nil,

@@ -312,6 +312,8 @@ func (g *Group) SurvivesLeaseExpiry(s *State, node string) bool {
 			return false // the others will count the group as stopped
 		case requires == config.RequiresFencing, s.Config.UsesTwoNodeFencing():
 			return true // no other node can start the group before this one has been fenced
+		case g.Spec.HasNoRival():
+			return true
 		}
 		return len(s.AbsentVoters(node)) > 0 && !g.Spec.RisksTwoPrimaries() && !s.Config.RunsOnce(&g.Spec)
 	}
@@ -331,6 +333,17 @@ func (g *Group) MayKeepUnclaimed(s *State, node string) bool {
 	}
 	beginsWithAddress := len(spec.Resources) > 0 && spec.Resources[0].Address
 	return beginsWithAddress && !s.MayBeWatchdogFenced(node)
+}
+
+// MayKeepUnplugged reports whether a node that reaches no network may keep the services behind a group's virtual IPs
+// without a lease. A group with the hook "failed" does not qualify, because that hook is expected to report the fault, and
+// can run only after a stop.
+func (g *Group) MayKeepUnplugged(s *State, node string) bool {
+	spec := &g.Spec
+	if !spec.MayOverlap() || s.NextRequires(g) != config.RequiresNothing || s.MayBeWatchdogFenced(node) {
+		return false
+	}
+	return len(spec.Addresses()) > 0 && !spec.AddressesOnly() && spec.Hooks.Failed == nil
 }
 
 // DownReason returns why a group must not run anywhere, or a zero Reason.

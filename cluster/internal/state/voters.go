@@ -123,13 +123,13 @@ func (s *State) endAbsence(index uint64, node string) {
 }
 
 // MayKeepWithoutQuorum reports whether a node that is cut off from the majority may still run a group, in the belief
-// that its lease is waived, or that a voter is absent (AbsentVoters). If the node is a voter, a majority without the node
-// exists only if the node has missed the end of the absence.
+// that its lease is waived, that the group has no other node, or that a voter is absent (AbsentVoters). If the node is a
+// voter, a majority without the node exists only if the node has missed the end of the absence.
 func (s *State) MayKeepWithoutQuorum(g *Group, node string) bool {
 	ns := s.Node(node)
 	countsOneAbsent := ns.AbsenceEnded > 0 || !s.IsVoter(ns.RaftID) && len(s.AbsentVoters(node)) > 0
 	stopsAnyway := g.Spec.Requires != config.RequiresNothing || g.Spec.RisksTwoPrimaries() || WatchdogFenced(&s.Config, node)
-	return ns.Waiver.MayBeInForce() || countsOneAbsent && !stopsAnyway && !s.Config.RunsOnce(&g.Spec)
+	return ns.Waiver.MayBeInForce() || g.Spec.HasNoRival() || countsOneAbsent && !stopsAnyway && !s.Config.RunsOnce(&g.Spec)
 }
 
 // AbsentVoters returns the voters other than owner that have shut down, were fenced, or have been offline for a while,

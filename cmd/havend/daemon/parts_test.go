@@ -26,6 +26,8 @@ func TestOrderOfParts(t *testing.T) {
 		"directors",
 		"configuration of directors",
 		"shortages",
+		"installations",
+		"carrier",
 		"logs of services",
 		"units",
 		"needs",

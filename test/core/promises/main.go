@@ -1,4 +1,4 @@
-// Command promises judges simulated clusters by Haven's five promises. It sees only the machines, the writes of
+// Command promises judges simulated clusters by Haven's six promises. It sees only the machines, the writes of
 // clients, and what commands print, and it exempts nothing. docs/internals/simulator.md describes the families of seeds.
 //
 // A seed that breaks a promise is printed with its shortest script. The flag -script replays such a script, and
@@ -87,7 +87,7 @@ func (c *campaign) run(only string) error {
 		}
 		begun := time.Now()
 		s := c.runFamily(f)
-		fmt.Fprintf(c.out, "%s: %d seeds, %d failed; cases of promises 1 to 5: %v; %d starts by hand; %.1f simulated hours in %s\n",
+		fmt.Fprintf(c.out, "%s: %d seeds, %d failed; cases of promises 1 to 6: %v; %d starts by hand; %.1f simulated hours in %s\n",
 			f.Name, s.passed+s.failed, s.failed, s.judged[neverTwice:], s.startsByHand, s.simulated.Hours(), time.Since(begun).Round(time.Second))
 		passed += s.passed
 		failed += s.failed

@@ -13,13 +13,14 @@ import (
 	"haven/test/core/simulation"
 )
 
-// The five promises. Zero stands for a crash of the core, or a script that cannot be played.
+// The six promises. Zero stands for a crash of the core, or a script that cannot be played.
 const (
 	neverTwice       = 1 + iota // Haven never starts a group that requires quorum or fencing while it runs elsewhere.
 	noLostWrite                 // With synchronous replication, no acknowledged write is lost.
 	standbyIsNoRisk             // A fault of a standby or of the witness stops no healthy group.
 	recovers                    // When the faults have ended, each group runs once, or the status names a command for that.
 	okMeansProtected            // When the status says OK, each group survives a power cut of its owner.
+	neverWorse                  // A group without data is never down for longer than on a single server, plus one failover for each fault.
 )
 
 // patience is how long a group may take to run. It covers a failed fencing with its retry, and the timeouts of all
@@ -51,10 +52,11 @@ type oracle struct {
 	spared   map[string][]config.Resource // by node: what must keep running there, for promise 3
 	kept     keptStops
 	excepted exceptions
+	compared comparison
 }
 
 // tally counts how often each promise has been put to the test.
-type tally [okMeansProtected + 1]int
+type tally [neverWorse + 1]int
 
 // judge records whether a promise has been kept in one case. The text says how it was broken.
 func (o *oracle) judge(promise int, kept bool, format string, args ...any) {
@@ -65,6 +67,12 @@ func (o *oracle) judge(promise int, kept bool, format string, args ...any) {
 	if !kept && o.breach == nil {
 		o.breach = &breach{promise, o.world.Now(), fmt.Sprintf(format, args...)}
 	}
+}
+
+// inflict gives a command to the simulator, and to the single server of promise 6.
+func (o *oracle) inflict(command string) error {
+	o.compared.noteCommand(command)
+	return o.world.Do(command)
 }
 
 func (o *oracle) hasFailed() bool { return o.breach != nil || o.world.Violation() != nil }
@@ -146,7 +154,7 @@ func (o *oracle) crashService(g config.Group, service string) {
 	o.spared[owner] = slices.DeleteFunc(slices.Clone(spared), func(r config.Resource) bool {
 		return !r.HasData() && slices.ContainsFunc(g.Resources, simulation.Instance{Resource: r}.Is)
 	})
-	_ = o.world.Do(fmt.Sprintf("die %s %s/%s", owner, g.Name, service))
+	_ = o.inflict(fmt.Sprintf("die %s %s/%s", owner, g.Name, service))
 	restarted := o.await(patience, func() bool { return o.ownerOf(g) == owner })
 	o.judge(standbyIsNoRisk, restarted, "%s does not restart %s/%s", owner, g.Name, service)
 	o.spared[owner] = spared
@@ -158,7 +166,7 @@ func (o *oracle) cutPowerIfOK(node string, g config.Group) {
 		return
 	}
 	if owner := o.ownerOf(g); owner != "" {
-		_ = o.world.Do("crash " + owner)
+		_ = o.inflict("crash " + owner)
 	}
 	survived := o.await(patience, o.allRunOnce)
 	o.judge(okMeansProtected, survived, "the status of %s was OK, but after the power cut %s", node, o.describeGroups())

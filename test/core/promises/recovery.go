@@ -91,17 +91,28 @@ func (p *player) undoOverrides() {
 }
 
 // overrides returns the commands that undo the administrator's own requests, as far as a status still shows these.
-func (p *player) overrides() (lines []string) {
+func (p *player) overrides() []string {
 	nodes := p.consoles()
 	if len(nodes) == 0 {
 		return nil
 	}
-	undo := func(inForce bool, verb api.Verb, command string) {
-		if inForce && p.requested[verb] {
-			lines = append(lines, "order "+nodes[0]+" "+command)
+	s := p.world.Status(nodes[0])
+	lines := p.overridesIn(s)
+	for _, request := range p.resourceOverrides(s) {
+		if p.requested[api.RequestStopResource] {
+			lines = append(lines, "order "+s.Node+" "+request)
 		}
 	}
-	s := p.world.Status(nodes[0])
+	return lines
+}
+
+// overridesIn is overrides for the status of one node, without the stops of single resources.
+func (p *player) overridesIn(s *api.Status) (lines []string) {
+	undo := func(inForce bool, verb api.Verb, command string) {
+		if inForce && p.requested[verb] {
+			lines = append(lines, "order "+s.Node+" "+command)
+		}
+	}
 	undo(s.Stopped, api.RequestStopAll, "start-all")
 	undo(s.Maintenance, api.RequestMaintenance, "ready")
 	for _, n := range s.Nodes {
@@ -115,9 +126,6 @@ func (p *player) overrides() (lines []string) {
 		undo(g.Moved != "", api.RequestMove, "clear "+g.Name)
 		undo(!g.Wanted, api.RequestStop, "start "+g.Name)
 		undo(!g.Wanted && !p.requested[api.RequestStop], api.RequestStopResource, "start "+g.Name) // an edit has made the resource the first
-	}
-	for _, request := range p.resourceOverrides(s) {
-		undo(true, api.RequestStopResource, request)
 	}
 	return lines
 }

@@ -22,6 +22,7 @@ import (
 //	hand move GROUP N         stops all of them, and starts the first N on the next node
 //	hand force GROUP NODE     starts the first resource there, although the group runs elsewhere
 //	edit                      empties the file of groups, so that the following commands can define them again
+//	quiet                     after calm and a while, promise 6 begins a new account, so that earlier faults allow nothing
 //	keepstops                 the administrator does not undo the stops of single resources, which must then last
 //	victim NODE               from now on only this machine has faults: promise 3 protects the groups on the others
 //	crashservice GROUP NAME   a service of such a group crashes, and its owner must restart it
@@ -72,7 +73,7 @@ func play(s script, trace io.Writer) *player { return playWithCodec(s, trace, 64
 func playWithCodec(s script, trace io.Writer, codec int) *player {
 	p := &player{trace: trace, requested: map[api.Verb]bool{}, lastStatus: map[string]*api.Status{}}
 	p.excepted.givenUp = map[string]int{}
-	opts := simulation.Options{Codec: codec, Observer: &p.oracle}
+	opts := simulation.Options{Codec: codec, Observer: p}
 	if trace != nil {
 		opts.Trace = func(line string) { p.tracef("%s", line) }
 		opts.Notes = func(line string) { fmt.Fprintln(trace, line) }
@@ -93,7 +94,7 @@ func playWithCodec(s script, trace io.Writer, codec int) *player {
 }
 
 // faultVerbs are the commands that may keep a daemon from probing, or from being heard.
-var faultVerbs = []string{"crash", "kill", "leave", "pause", "cut", "loss", "delay", "slowdisk", "full", "hangdisk", "fail"}
+var faultVerbs = []string{"crash", "kill", "leave", "pause", "cut", "loss", "delay", "slowdisk", "full", "hangdisk", "fail", "unplug", "restartdaemon"}
 
 //nolint:gocyclo // one case for each command
 func (p *player) perform(command string) {
@@ -103,6 +104,9 @@ func (p *player) perform(command string) {
 		for _, word := range words[1:] {
 			p.promised = append(p.promised, number(word))
 		}
+		p.beginComparison()
+	case "quiet":
+		p.awaitQuiet()
 	case "hand":
 		p.workByHand(words[1], p.group(words[2]), words[3:])
 	case "edit":
@@ -166,7 +170,7 @@ func (p *player) order(command string) {
 // that kills a daemon which does not run.
 func (p *player) do(command string) {
 	p.tracef("> %s", command)
-	err := p.world.Do(command)
+	err := p.inflict(command)
 	switch {
 	case err == nil:
 	case p.promised == nil:
@@ -207,6 +211,14 @@ func (p *player) calmDown() bool {
 	})
 	p.endExceptionsIfOK()
 	return isCalm
+}
+
+// awaitQuiet opens a new account for promise 6, once the faults so far have had all their consequences.
+func (p *player) awaitQuiet() {
+	if p.calmDown() {
+		p.do("wait 30s")
+		p.beginComparison()
+	}
 }
 
 // loseReplica takes away a node's copy of a group's data, provided that an up-to-date one survives. The administrator then

@@ -84,6 +84,8 @@ type resourceFaults struct {
 	noStatus                         bool          // its status always says stopped
 	soft                             bool          // its monitor returns a warning
 	restarting                       bool          // an administrator is restarting it
+	upgrading                        bool          // its package has stopped it, and the agent starts it again afterwards
+	installing                       bool          // other packages are being installed
 	alwaysRunning                    bool          // its status is always "running", even after a stop
 	late                             bool          // its starts miss their deadline
 	unable                           bool          // the node lacks a prerequisite: every operation returns Unable
@@ -340,7 +342,7 @@ func (n *node) hasAddressConflict(o *operation) bool {
 			return false
 		}
 		hasAddress := func(r *resource) bool { return r.state == stateRunning && sameDefinition(r.def, o.op.Resource) }
-		return slices.ContainsFunc(other.resources, hasAddress) && (n.w.net.firewall || n.w.net.directBothWays(n, other))
+		return slices.ContainsFunc(other.resources, hasAddress) && n.w.net.sharesLink(n, other)
 	})
 }
 
@@ -474,6 +476,9 @@ func (o *operation) finishCheck() {
 	case lacksEarlier(o):
 		o.outcome = api.Failed
 		o.reason = "the resource before it is down"
+	case t.upgrading && o.op.MayRestart && r.state == stateRunning:
+		o.outcome = api.Upgrading
+		o.reason = "it is stopped for the upgrade of its package"
 	default:
 		found := r.monitor()
 		o.outcome = found.outcome
@@ -520,7 +525,9 @@ func (r *resource) monitor() monitorResult {
 		return monitorResult{outcome: api.Running}
 	case t.hangMonitor:
 		return monitorResult{api.Failed, "the monitor hangs"}
-	case r.state == stateStopped && t.soft && r.def.Address:
+	case r.def.Address && r.n.isUnplugged() && r.state == stateRunning:
+		return monitorResult{api.Soft, "its interface has no carrier"}
+	case r.state == stateStopped && (t.soft || r.n.isUnplugged()) && r.def.Address:
 		return monitorResult{api.Stopped, "its interface has no carrier"} // as it would say if it ran here
 	case t.noStatus || r.state == stateStopped:
 		return monitorResult{outcome: api.Stopped}
@@ -672,7 +679,7 @@ func (r *resource) recordResult(o *operation) {
 		r.stopUnable = o.op.Action == api.Stop && o.outcome == api.Unable && !r.def.Address
 		r.unstoppable = o.op.Action == api.Stop && o.outcome != api.Stopped || o.outcome == api.Unfinished
 	}
-	r.knownRunning = slices.Contains([]api.Outcome{api.Running, api.Unmonitored, api.Soft, api.Restarting, api.Unhealthy}, o.outcome)
+	r.knownRunning = slices.Contains([]api.Outcome{api.Running, api.Unmonitored, api.Soft, api.Restarting, api.Upgrading, api.Unhealthy}, o.outcome)
 	missedByProbe := r.def.Address && o.op.Action == api.Probe && o.outcome == api.Stopped
 	r.expired = missedByProbe || r.expired && !(r.knownRunning && r.state == stateRunning)
 }

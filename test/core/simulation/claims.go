@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"maps"
 	"slices"
 
 	"haven/cluster/api"
@@ -33,7 +34,7 @@ func (n *node) watchClaims(e protocol.WatchClaims) {
 		}
 		n.w.after(e.Interval, poll)
 		if n.responsive() {
-			n.deliver(protocol.Unclaimed{Groups: n.unclaimedGroups()})
+			n.deliver(protocol.Unclaimed{Groups: n.unclaimedGroups(), Claimed: slices.Sorted(maps.Keys(watch.claimed))})
 		}
 	}
 	n.w.after(e.Interval, poll)
@@ -46,7 +47,7 @@ func (n *node) unclaimedGroups() (groups []string) {
 		return nil
 	}
 	for _, other := range watch.Others {
-		if machine := n.w.byName[other.Name]; machine == nil || !machine.powered || machine.suspended {
+		if machine := n.w.byName[other.Name]; machine == nil || !machine.powered || machine.suspended || !n.w.net.sharesLink(n, machine) {
 			return nil
 		}
 	}
@@ -59,12 +60,12 @@ func (n *node) unclaimedGroups() (groups []string) {
 }
 
 // noteClaim shows the start of an address to the nodes that watch it.
-func (w *World) noteClaim(op protocol.Operation) {
+func (w *World) noteClaim(claimant *node, op protocol.Operation) {
 	if op.Action != api.Start || !op.Resource.Address {
 		return
 	}
 	for _, n := range w.nodes {
-		if n.daemon != nil && n.daemon.claims != nil {
+		if n.daemon != nil && n.daemon.claims != nil && n != claimant && w.net.sharesLink(n, claimant) {
 			n.daemon.claims.claimed[op.Group] = true
 		}
 	}

@@ -66,6 +66,7 @@ import (
 //	wallclock NODE D                        how far its wall clock is ahead
 //	cut A B…  cut A>B  cut link=N …         from everybody if no other node is named
 //	heal [A B…]
+//	unplug NODE…      plug NODE…            all its networks lose their carrier, and get it back
 //	loss P   duplicate P   delay D [JITTER]   norelay   relay
 //	firewall                                from now on ARP passes the cuts: all nodes are on the link of the virtual IPs
 //	mtu BYTES [to=NODE] [delay=D]           longer messages are lost, or take D longer; 0: none are
@@ -97,7 +98,8 @@ import (
 //	                                        stop-resource, start-resource, restart-resource GROUP RESOURCE
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|hang-all|unkillable|
 //	                         no-status|soft|unable|unanswered|short|late|always-running|address-taken|needs-earlier|dies=D|
-//	                         slow-start=D|slow-stop=D|restarting
+//	                         slow-start=D|slow-stop=D|restarting|upgrading: its package has stopped it|
+//	                         installing: other packages are being installed
 //	fail NODE GROUP/RESOURCE check|hung|warmup=D   it runs, but its check fails: until repaired, until stopped, or after each start
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
 //	drbd NODE VOLUME no-handlers            an operator takes the fencing policy away, and Haven cannot supply it
@@ -118,6 +120,7 @@ import (
 //	                                        node where they have stopped: Haven must not touch them again
 //	install old|previous|current NODE…      the release of their next daemons
 //	renew NODE   reboot NODE                restarts the daemon as an upgrade does; reboots a standby cleanly
+//	restartdaemon NODE [D]                  systemctl restart havend; the next daemon starts D after the exit
 //	stray                                   on a cluster at rest: a resource is started on a standby, and must be stopped
 //	repair NODE [GROUP/RESOURCE]
 //	die NODE GROUP/RESOURCE [silently]
@@ -212,54 +215,57 @@ func init() {
 			n.timeTestWrites(n.disk.slowdowns, 0)
 			return err
 		},
-		"full":         forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
-		"freespace":    forEachNode(func(n *node) error { n.freeSpace(); return nil }),
-		"hangdisk":     (*command).hangDisk,
-		"freedisk":     forEachNode(func(n *node) error { n.endHang(); return nil }),
-		"awaitdisk":    (*command).awaitDisk,
-		"replace":      forEachNode((*node).replace),
-		"clone":        (*command).clone,
-		"arp":          (*command).arp,
-		"noholdings":   forEachNode(func(n *node) error { clear(n.holdings); return nil }),
-		"backup":       forEachNode((*node).backUpMachine),
-		"restore":      (*command).restore,
-		"snapshot":     forEachNode((*node).takeSnapshot),
-		"revert":       forEachNode((*node).revert),
-		"file":         (*command).file,
-		"forge":        (*command).forge,
-		"rotate":       (*command).rotate,
-		"reload":       (*command).reload,
-		"apply":        (*command).apply,
-		"change":       (*command).change,
-		"addnode":      (*command).addNode,
-		"removenode":   (*command).removeNode,
-		"fence":        (*command).fence,
-		"rename":       (*command).rename,
-		"unfence":      (*command).unfence,
-		"device":       (*command).device,
-		"watchdog":     (*command).watchdog,
-		"ping":         (*command).ping,
-		"operator":     (*command).operator,
-		"order":        (*command).request,
-		"fail":         (*command).fail,
-		"copystate":    (*command).copyState,
-		"volume":       (*command).volume,
-		"drbd":         (*command).drbd,
-		"database":     (*command).database,
-		"foreign":      (*command).foreign,
-		"rehearse":     forEachNode((*node).rehearse),
-		"stray":        (*command).stray,
-		"repair":       (*command).repair,
-		"die":          (*command).die,
-		"handback":     (*command).handBack,
-		"install":      (*command).install,
-		"renew":        (*command).renew,
-		"reboot":       (*command).reboot,
-		"isolateowner": (*command).isolateOwner,
-		"run":          (*command).run,
-		"wait":         (*command).wait,
-		"await":        (*command).await,
-		"endfaults":    (*command).endFaults,
+		"full":          forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
+		"freespace":     forEachNode(func(n *node) error { n.freeSpace(); return nil }),
+		"hangdisk":      (*command).hangDisk,
+		"freedisk":      forEachNode(func(n *node) error { n.endHang(); return nil }),
+		"awaitdisk":     (*command).awaitDisk,
+		"replace":       forEachNode((*node).replace),
+		"clone":         (*command).clone,
+		"arp":           (*command).arp,
+		"noholdings":    forEachNode(func(n *node) error { clear(n.holdings); return nil }),
+		"backup":        forEachNode((*node).backUpMachine),
+		"restore":       (*command).restore,
+		"snapshot":      forEachNode((*node).takeSnapshot),
+		"revert":        forEachNode((*node).revert),
+		"file":          (*command).file,
+		"forge":         (*command).forge,
+		"rotate":        (*command).rotate,
+		"reload":        (*command).reload,
+		"apply":         (*command).apply,
+		"change":        (*command).change,
+		"addnode":       (*command).addNode,
+		"removenode":    (*command).removeNode,
+		"fence":         (*command).fence,
+		"rename":        (*command).rename,
+		"unfence":       (*command).unfence,
+		"device":        (*command).device,
+		"watchdog":      (*command).watchdog,
+		"ping":          (*command).ping,
+		"operator":      (*command).operator,
+		"order":         (*command).request,
+		"fail":          (*command).fail,
+		"copystate":     (*command).copyState,
+		"volume":        (*command).volume,
+		"drbd":          (*command).drbd,
+		"database":      (*command).database,
+		"foreign":       (*command).foreign,
+		"rehearse":      forEachNode((*node).rehearse),
+		"stray":         (*command).stray,
+		"repair":        (*command).repair,
+		"die":           (*command).die,
+		"handback":      (*command).handBack,
+		"install":       (*command).install,
+		"renew":         (*command).renew,
+		"reboot":        (*command).reboot,
+		"restartdaemon": (*command).restartDaemon,
+		"unplug":        forEachNode(func(n *node) error { n.setUnplugged(true); return nil }),
+		"plug":          forEachNode(func(n *node) error { n.setUnplugged(false); return nil }),
+		"isolateowner":  (*command).isolateOwner,
+		"run":           (*command).run,
+		"wait":          (*command).wait,
+		"await":         (*command).await,
+		"endfaults":     (*command).endFaults,
 		"settlewithout": func(c *command) error {
 			nodes, err := c.nodes()
 			if err == nil {
@@ -467,7 +473,7 @@ func (c *command) request() error {
 		req.Node = n.name
 	case api.RequestTestWatchdog,
 		api.RequestStandby, api.RequestOnline, api.RequestFence, api.RequestConfirm, api.RequestForget, api.RequestReplace, api.RequestWhatIf,
-		api.RequestReboot, api.RequestCancelReboot:
+		api.RequestReboot, api.RequestCancelReboot, api.RequestRenew:
 		req.Node = c.next()
 	case api.RequestBeginJob, api.RequestEndJob:
 		req.Node = n.name

@@ -255,6 +255,13 @@ func (c *command) fail() error {
 			t.unanswered = true
 		case word == "soft":
 			t.soft = true
+		case word == "upgrading":
+			t.upgrading = true
+			defer n.reportInstallation()
+			n.suspectResource(id)
+		case word == "installing":
+			t.installing = true
+			defer n.reportInstallation()
 		case word == "restarting":
 			t.restarting = true
 		default:
@@ -290,6 +297,9 @@ func (n *node) repairResource(key string) {
 			r.hung = false // with on_failure = "block" or "ignore", no stop would end it
 			n.suspect(r)
 		}
+		if n.faults[k].upgrading {
+			n.suspectResource(k)
+		}
 		delete(n.faults, k)
 		back = back || unable
 		switch {
@@ -301,6 +311,7 @@ func (n *node) repairResource(key string) {
 		}
 	}
 	n.reportShortage()
+	n.reportInstallation()
 	n.networkChanged()
 	if back {
 		n.reinspect()

@@ -3,6 +3,7 @@ package simulation
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"haven/cluster/api"
 	"haven/config"
@@ -20,6 +21,8 @@ type Observer interface {
 	// Acknowledges is called when a node acknowledges a write to a volume or a database. lacking is the number of
 	// writes that were acknowledged earlier, and that the node does not have.
 	Acknowledges(node, data string, lacking int)
+	// Passes is called about ten times a second, with the time since the previous call.
+	Passes(d time.Duration)
 }
 
 // Machine is the state of a node's hardware and processes.
@@ -32,8 +35,12 @@ type Machine struct {
 	Answers bool
 	// Undisturbed is true if the daemon answers and is not leaving, and neither the machine nor the network has a fault.
 	Undisturbed bool
-	Instances   []Instance
-	Services    []Service
+	// IsBetweenDaemons is true if systemd has ended its daemon for a restart, and the next one has yet to start.
+	IsBetweenDaemons bool
+	// Reachable is true if the machine is on, is not paused, and has a carrier.
+	Reachable bool
+	Instances []Instance
+	Services  []Service
 }
 
 // Service is a service that should run on all nodes, on one machine.
@@ -41,6 +48,7 @@ type Service struct {
 	Name, Unit string
 	Active     bool // its unit is active
 	Answers    bool // it serves its clients
+	Fails      bool // a fault keeps it from doing so, which no start would end
 }
 
 // Instance is a resource that runs on a machine, or that an agent is starting or stopping there.
@@ -48,6 +56,8 @@ type Instance struct {
 	Resource config.Resource
 	// Busy is true while an agent starts or stops the resource.
 	Busy bool
+	// Works is true if the resource runs, and would serve a client.
+	Works bool
 	// Frozen is true for a DRBD Primary that has lost its peer, and whose kernel lets no write through.
 	Frozen bool
 }
@@ -67,15 +77,57 @@ func (w *World) Machines() []Machine {
 	for _, n := range w.machines() {
 		m := Machine{Name: n.name, Powered: n.powered, Clone: n.original != nil, Answers: n.responsive()}
 		m.Undisturbed = m.Answers && !n.daemon.leaving && !n.hasAnyFault() && n.disk.extraLatency == 0 && !w.net.faulty()
+		m.IsBetweenDaemons = n.powered && n.daemon == nil && n.restartedInBoot == n.boots
+		m.Reachable = n.powered && !n.suspended && !n.isUnplugged()
 		for _, r := range n.resources {
 			if r.present() {
-				m.Instances = append(m.Instances, Instance{Resource: r.def, Busy: r.op != nil || r.stuck != nil, Frozen: r.isFrozen()})
+				isBusy := r.op != nil || r.stuck != nil
+				m.Instances = append(m.Instances, Instance{Resource: r.def, Busy: isBusy, Works: r.works(), Frozen: r.isFrozen()})
 			}
 		}
 		m.Services = n.services()
 		machines = append(machines, m)
 	}
 	return machines
+}
+
+func (r *resource) works() bool {
+	t := r.faults()
+	return r.state == stateRunning && !r.hung && !t.upgrading && !t.restarting
+}
+
+// HasFault reports whether a fault is in force on a machine for one of these resources of a group.
+func (w *World) HasFault(node string, g config.Group) bool {
+	n := w.byName[node]
+	hasFault := func(r config.Resource) bool {
+		faults := *n.faultsOf(w.identityOf(g.Name + "/" + r.Name))
+		faults.installing = false
+		return faults.anyButNoStatus()
+	}
+	return n.hang != nil || n.pingFails || slices.ContainsFunc(g.Resources, hasFault)
+}
+
+// CanDecide reports whether one of a group's nodes is in a position to start it without breaking the first promise: it
+// belongs to a working majority or is one of a pair, and can learn that the group runs on no silent node.
+func (w *World) CanDecide(g config.Group) bool {
+	isSlow := func(n *node) bool { return n.disk.extraLatency > 0 || n.hang != nil }
+	if w.net.isUnreliable() || slices.ContainsFunc(w.nodes, isSlow) {
+		return false
+	}
+	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return slices.Contains(g.Nodes, n.name) && n.isHealthy() && n.mayDecide(&g) && n.canOutlastOthers(&g)
+	})
+}
+
+// sampleInterval is the time between two calls of Observer.Passes.
+const sampleInterval = 100 * time.Millisecond
+
+// observeTime tells the observer that nothing changes until the given time.
+func (w *World) observeTime(until time.Duration) {
+	if passed := until - w.observedAt; w.opts.Observer != nil && passed >= sampleInterval {
+		w.observedAt = until
+		w.opts.Observer.Passes(passed)
+	}
 }
 
 func (r *resource) isFrozen() bool {

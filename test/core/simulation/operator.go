@@ -77,8 +77,8 @@ func (ops *operators) init() {
 
 // request gives a request at a node.
 func (w *World) request(n *node, req api.Request) *issuedRequest {
+	req.ID = w.nextRequestID()
 	w.ops.count++
-	req.ID = fmt.Sprintf("order-%d", w.ops.count)
 	req.By = "operator"
 	issued := &issuedRequest{request: req, node: n.name, at: w.now}
 	w.ops.requests = append(w.ops.requests, issued)
@@ -389,3 +389,5 @@ func (w *World) storageName(word string) string {
 	}
 	return word
 }
+
+func (w *World) nextRequestID() string { return fmt.Sprintf("order-%d", w.ops.count+1) }

@@ -469,6 +469,9 @@ func (r *rules) afterStep(n *node) {
 // a failed stop. Such a resource may be dead: without its program it cannot be
 // checked.
 func (r *rules) checkExit(n *node, reason string) {
+	if n.daemon.restart != nil && !n.daemon.leaving {
+		return // the groups keep running
+	}
 	_, member := r.inForce.config.Node(n.nodeName())
 	joinUndone := n.disk.removed && n.disk.joinCanceled && !member
 	if !n.daemon.leaving && n.inNewestFile() && !n.mayBeReplaced() && !joinUndone {

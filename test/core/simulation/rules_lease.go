@@ -130,6 +130,12 @@ func (r *rules) whyMayRunWithoutLease(n *node, g *groupState) exemption {
 		return "the node is between two lineages"
 	case n.showsMaintenanceOf(g.name):
 		return "it is in maintenance"
+	case n.showsWaiver():
+		return "its lease is waived"
+	case n.keepsWithoutRival(g):
+		return "it has no other node"
+	case n.keepsServicesUnplugged(g):
+		return "the node has no carrier"
 	case n.mayKeepWithoutQuorum(g.name):
 		return "a failover needs fencing"
 	case n.keepsForAbsentVoter(g):
@@ -169,6 +175,12 @@ func (n *node) keepsForAbsentVoter(g *groupState) bool {
 	}
 	stopsAnyway := def.RisksTwoPrimaries() || c.RunsOnce(&def) || isWatchdogFenced(c, n.nodeName())
 	return len(n.daemon.status().Absent) > 0 && !stopsAnyway
+}
+
+// keepsWithoutRival reports whether the configuration in force on the node lets no other node run a group without data.
+func (n *node) keepsWithoutRival(g *groupState) bool {
+	def, _ := n.activeConfig().Group(g.name)
+	return def.HasNoRival() && !isWatchdogFenced(n.activeConfig(), n.nodeName())
 }
 
 func isWatchdogFenced(c *config.Cluster, node string) bool {
@@ -243,7 +255,7 @@ func (n *node) owns(group string) bool {
 func (r *rules) checkRestartWithoutLease(o *operation) {
 	n := o.n
 	g := r.group(o.op.Group)
-	isKept := n.mayKeepWithoutQuorum(g.name) || n.keepsForAbsentVoter(g) || n.keepsUnclaimed(g)
+	isKept := n.mayKeepWithoutQuorum(g.name) || n.keepsForAbsentVoter(g) || n.keepsUnclaimed(g) || n.keepsWithoutRival(g) || n.showsWaiver()
 	if n.leaseValid() || !isKept || o.op.Resource.HasData() {
 		r.w.violate("I29", "%s starts %s/%s without a deadline", n.name, g.name, o.op.Resource.Name)
 	}

@@ -272,6 +272,12 @@ func (r *rules) checkOverlapDeadline(g *groupState, turn uint64) {
 		w.after(time.Second, recheck)
 		return
 	}
+	if slices.ContainsFunc(w.nodes, func(n *node) bool { return g.countsAsRunningOn(n) && n.keepsServicesUnplugged(g) }) {
+		// The node reaches nobody, or has only just been plugged in again.
+		g.frozenOverlapAt = w.now
+		w.after(time.Second, recheck)
+		return
+	}
 	if r.resetIsUndecided(g) {
 		w.after(time.Second, recheck)
 		return

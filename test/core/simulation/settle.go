@@ -42,6 +42,7 @@ func (w *World) endFaults(keptOff ...*node) {
 	for _, n := range w.nodes {
 		n.disk.extraLatency = 0
 		n.rehearsalRun = 0
+		n.setUnplugged(false)
 		n.endHang()
 		n.freeSpace()
 		n.wakeup()

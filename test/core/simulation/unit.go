@@ -237,7 +237,10 @@ func (n *node) services() (all []Service) {
 	for _, check := range n.lastConfig().ChecksOn(n.name) {
 		if check.Everywhere != "" {
 			isActive := n.unit(check.Everywhere).state == unitstate.Active
-			all = append(all, Service{Name: check.Name, Unit: check.Everywhere, Active: isActive, Answers: n.serviceWorks(check.Name)})
+			all = append(all, Service{
+				Name: check.Name, Unit: check.Everywhere, Active: isActive,
+				Answers: n.serviceWorks(check.Name), Fails: n.failing[check.Name],
+			})
 		}
 	}
 	return all

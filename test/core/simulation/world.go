@@ -75,6 +75,8 @@ func (v *Violation) Error() string {
 // World is a simulated cluster and everything around it. It is not safe for
 // concurrent use; run one world per goroutine.
 type World struct {
+	observedAt time.Duration // see observeTime
+
 	opts  Options
 	now   time.Duration // true time since the world began
 	seq   uint64
@@ -207,6 +209,7 @@ func (w *World) Run(d time.Duration) {
 	defer func() { w.digest = w.file.Digest }()
 	end := w.now + d
 	for w.violation == nil && len(w.queue) > 0 && w.queue[0].at <= end {
+		w.observeTime(w.queue[0].at)
 		e := w.queue.pop()
 		w.now = e.at
 		w.dispatch(&e)

@@ -23,7 +23,7 @@ var otherWriters = map[string][]string{
 	},
 	"it opens a lock, which must stay the same file": {
 		"agents/drbd/lock.go", "agents/internal/realserver/state.go", "cmd/haven/internal/supervisor",
-		"cmd/havend/internal/renewal/helper.go", "control/server/listen.go",
+		"control/server/listen.go",
 	},
 	"it opens the log of a program": {
 		"agents/executable/runner.go", "resources/scope.go",

@@ -18,7 +18,8 @@ func TestPinnedNames(t *testing.T) {
 		"file":        regexp.MustCompile(`(?:filepath\.Join\([\w.]*(?:\.Dir|[rR]unDir|[sS]tateDir),|const (?:FileName|RemovedFile) =) "([^"]+)"`),
 		"secret":      regexp.MustCompile(`\.(?:Secret|ExportKeyingMaterial)\("([^"]+)"`),
 	}
-	var today []string
+	// Only the restart helper of 0.6.0 uses this lock, to wait for an earlier helper of that version.
+	today := []string{"file renewal.lock"}
 	err := filepath.WalkDir(moduleRoot(t), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && slices.Contains([]string{".git", "test", "testdata", "scripts"}, d.Name()) {
 			return filepath.SkipDir

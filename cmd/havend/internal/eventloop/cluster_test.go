@@ -166,6 +166,7 @@ func (n network) SendLatest(to, topic string, payload []byte) {
 	time.AfterFunc(10*time.Millisecond, deliver)
 }
 
+func (network) PingMachine(string, func())             {}
 func (network) DropQueued()                            {}
 func (network) SetNodes([]config.Node) error           { return nil }
 func (network) SetFormerAddresses(map[string][]string) {}

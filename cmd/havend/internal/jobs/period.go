@@ -45,6 +45,21 @@ func (g *gate) isDue(ctx context.Context, timer systemd.Timer, last, run api.Job
 	return !next.After(now)
 }
 
+// NextPeriod returns from when isDue allows another run of a timer on another node, after a run that began at the given
+// time. It fails if systemd-analyze does.
+func NextPeriod(ctx context.Context, timer systemd.Timer, began time.Time) (time.Time, error) {
+	if len(timer.Calendars)+len(timer.Intervals) == 0 {
+		return began, nil
+	}
+	next, err := (&gate{nextElapse: nextElapse}).nextPeriod(ctx, timer, began)
+	for _, interval := range timer.Intervals {
+		if due := began.Add(interval); due.Before(next) {
+			next = due
+		}
+	}
+	return next, err
+}
+
 // nextPeriod returns the first time after the given one at which any calendar of the timer elapses.
 func (g *gate) nextPeriod(ctx context.Context, timer systemd.Timer, after time.Time) (time.Time, error) {
 	first := never

@@ -25,6 +25,8 @@ var (
 	trioAndFencing    = setup{three, false, "fencing"}
 	fencingPair       = setup{two, false, "fencing"}
 	plainPair         = setup{two, false, "nothing"}
+	plainWitness      = setup{two, true, "nothing"}
+	plainTrio         = setup{three, false, "nothing"}
 )
 
 func (s setup) nodes() []string {
@@ -94,9 +96,9 @@ func (d *generator) drawCluster(options string) {
 // follow the boot at once, each with "; " after it.
 func (d *generator) bootCluster(meanwhile string) {
 	if d.requires == "nothing" {
-		d.then("promises 3 4 5")
+		d.then("promises 3 4 5 6")
 	} else {
-		d.then("promises 1 2 3 4 5")
+		d.then("promises 1 2 3 4 5 6")
 	}
 	d.then("boot all; %swait 20s", meanwhile)
 	d.beginRehearsals()

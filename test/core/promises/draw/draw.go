@@ -39,6 +39,8 @@ var Families = []Family{
 	{"clones", everySetup, (*generator).clones},
 	{"forced", everySetup, (*generator).forcedCommands},
 	{"instances", everySetup, (*generator).faultsOfInstances},
+	{"procedures", everySetup, (*generator).faultsInProcedures},
+	{"one-server", []setup{plainWitness, plainWitness, plainTrio, plainPair}, (*generator).servicesWithoutData},
 }
 
 var everySetup = []setup{witness, witness, witnessAndFencing, trio, trioAndFencing, fencingPair, fencingPair, plainPair}
