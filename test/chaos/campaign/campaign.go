@@ -1,5 +1,5 @@
-// Package campaign drives the programs that inject faults into real clusters: test/chaos, test/chaos/databases and
-// test/chaos/nfs. It has their flags, seeds, loop, log, statistics and failure report. A program supplies a [Cluster]
+// Package campaign drives the programs that inject faults into real clusters: test/chaos, and its folders databases,
+// nfs and oneserver. It has their flags, seeds, loop, log, statistics and failure report. A program supplies a [Cluster]
 // and its faults.
 //
 // A seed determines a cluster and its faults. Real processes do not repeat their timing exactly, so replay a failed

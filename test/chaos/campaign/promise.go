@@ -2,7 +2,7 @@ package campaign
 
 import "fmt"
 
-// Promise is one of the five sentences of docs/promises.md. The audits have no exemptions from them: the assumptions of
+// Promise is one of the sentences of docs/promises.md. The audits have no exemptions from them: the assumptions of
 // that page limit which faults are drawn, and never what is judged.
 type Promise string
 
@@ -13,6 +13,10 @@ const (
 	NoNeedlessStop  Promise = "a fault of a standby or of the witness stops no healthy group"
 	Recovery        Promise = "when the faults have ended, each group runs once, or the status names a command that brings this about"
 	OKMeansFailover Promise = "when the status says OK, each group survives a power cut of its owner"
+
+	// These are the two halves of the sixth promise.
+	NoWorseThanOneServer Promise = "a group without data is never down for longer than on a single server, plus one failover for each fault"
+	NoHarmToTheMachine   Promise = "Haven's own work does not harm the machine"
 )
 
 // BrokenBy returns an error that names the promise and the evidence against it. It returns nil if there is no evidence.

@@ -161,7 +161,7 @@ func usageOf(ctx context.Context, machine *site.Machine) (usage, error) {
 	}
 	u := usage{}
 	for _, m := range metricsOf {
-		value, err := metricValue(metrics, m.metric)
+		value, err := MetricValue(metrics, m.metric)
 		if err != nil {
 			return nil, err
 		}
@@ -191,8 +191,8 @@ func usageOf(ctx context.Context, machine *site.Machine) (usage, error) {
 	return u, nil
 }
 
-// metricValue returns a metric without labels from Prometheus' text format.
-func metricValue(metrics, name string) (float64, error) {
+// MetricValue returns a metric without labels from Prometheus' text format.
+func MetricValue(metrics, name string) (float64, error) {
 	for line := range strings.Lines(metrics) {
 		if value, found := strings.CutPrefix(line, name+" "); found {
 			return strconv.ParseFloat(strings.TrimSpace(value), 64)
