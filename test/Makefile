@@ -22,12 +22,12 @@ DEBIAN ?=           # 12 or 13: the release of lab, lab-systemd, chaos-databases
 MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
 SLICE ?= 0          # of lab-rotation; 0: the one of the newest commit
 EXCEPT ?=           # the scenarios that lab-rotation leaves out; .ci/run names those of its other steps
-CHAOS ?= 30m        # how long chaos and chaos-life run
+CHAOS ?= 30m        # how long chaos, chaos-life and chaos-one-server run
 SEED ?= 0           # of the first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
 CLUSTERS ?= 3       # side by side: they mostly wait; chaos plays one at a time by default
 MIXED ?=            # a released version, such as 0.6.0: in chaos, members switch between it and this tree
-SOAK ?= 1h          # how long soak runs
+SOAK ?= 1h          # how long soak and soak-systemd run
 DATABASE ?= postgresql # of chaos-databases: postgresql, mariadb or mysql; several run side by side
 FAULTS ?= 50        # for each database
 NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
@@ -216,11 +216,18 @@ chaos-nfs: build ../bin/chaos-nfs ## apply FAULTS=29 faults to NFS in the kernel
 	@cd .. && bin/chaos-nfs -steps $(call default,FAULTS,29) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
 		-storage $(strip $(STORAGE)) $(addprefix -compare=,$(COMPARE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
+chaos-one-server: lab-package ../bin/chaos-oneserver ## compare a cluster with a single server for CHAOS, as root (STEPS=n, ONLY=kind, PAIR=1)
+	@cd .. && bin/chaos-oneserver -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -only '$(strip $(ONLY))' \
+		$(if $(strip $(PAIR)),-pair)
+
 packet-loss: build ../bin/play ## run real daemons at 20 % packet loss, with and without a witness: 20 minutes
 	@cd .. && bin/play -lab namespaces test/scenarios/long/packet-loss-*.txt
 
 soak: build ../bin/chaos ## move groups and apply configurations for SOAK: do memory, descriptors, goroutines and the store level off?
 	@cd .. && bin/chaos -mix soak -v=false -for $(strip $(SOAK)) -seed $(strip $(SEED))
+
+soak-systemd: lab-package ../bin/chaos-oneserver ## repeat every command for SOAK, as root: do descriptors, goroutines, processes or files pile up?
+	@cd .. && bin/chaos-oneserver -soak -for $(strip $(SOAK)) -steps $(strip $(STEPS))
 
 ##@ Benchmarks (RUNS=n of each measurement; run nothing else beside them):
 bench: build ../bin/bench ## measure failovers and the cost of many groups, beside keepalived if it is installed (ONLY=idle SIZES=30)
