@@ -17,9 +17,10 @@ import (
 // requestTimeout is how long a request waits for a coordinator before it fails.
 const requestTimeout = 8 * time.Second
 
-// A request that moves groups or declares a node powered off, or a dry run of the end of a maintenance, is repeated
-// after repeatInterval if the coordinator has answered with CodeAgain, for up to repeatTimeout. That is enough for the
-// election of a database, which waits five seconds for a slow server, for the default deadtime, and for a short job.
+// A request that moves groups, announces a restart or declares a node powered off, or a dry run of the end of a
+// maintenance, is repeated after repeatInterval if the coordinator has answered with CodeAgain, for up to repeatTimeout.
+// That is enough for the election of a database, which waits five seconds for a slow server, for the default deadtime, and
+// for a short job.
 const (
 	repeatInterval = 50 * time.Millisecond
 	repeatTimeout  = 6 * time.Second
@@ -72,7 +73,8 @@ func (c *Core) advanceRequests() {
 			continue
 		}
 		interval := c.consensus.Deadtime()
-		if unanswered.again {
+		// Daemons often restart together, so the coordinator that has got an announcement may be gone the next moment.
+		if unanswered.again || unanswered.request.Verb == api.RequestRenew {
 			interval = repeatInterval
 		}
 		if unanswered.sent.IsZero() || c.step.SurelyElapsed(unanswered.sent, interval) {
@@ -108,7 +110,8 @@ func (c *Core) submit(unanswered *unansweredRequest) {
 func (c *Core) handleResult(unanswered *unansweredRequest, res api.RequestResult) {
 	// Without a coordinator, CodeAgain asks the operator to confirm further nodes, so a repetition would not help.
 	req := &unanswered.request
-	repeatable := req.Verb.Forceable() || req.AsksAboutEndOfMaintenance() || req.Verb.PowersOff() && c.leader() != ""
+	repeatable := req.Verb.Forceable() || req.Verb == api.RequestRenew || req.AsksAboutEndOfMaintenance() ||
+		req.Verb.PowersOff() && c.leader() != ""
 	if res.Code == api.CodeAgain && repeatable && c.step.Now.Longest(unanswered.since) < repeatTimeout {
 		unanswered.sent = c.step.Now
 		unanswered.again = true

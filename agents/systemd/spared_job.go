@@ -18,6 +18,10 @@ func (a *Agent) spareDeadline(ctx context.Context, t *session, m member) (deadli
 	if !a.keepsJobLog() || m.role != roleTask || m.isDown() || !m.canAskCluster() {
 		return time.Time{}, false
 	}
+	// A timer forgets its last trigger when it is started again, as it is if the group returns during the run.
+	if earlier, isSpared := a.units.spared.Load(m.Invocation); isSpared {
+		return earlier.(time.Time), true
+	}
 	timer, err := t.inspect(ctx, a.unit)
 	if err != nil || timer.Schedule.Triggered <= m.Ended {
 		return time.Time{}, false
@@ -33,7 +37,9 @@ func (a *Agent) spareJob(ctx context.Context, t *session, members []member, log 
 		deadline, isSpared := a.spareDeadline(ctx, t, m)
 		if isSpared {
 			log.Info("stopping a timer, but its job may finish", "unit", m.ID, "until", deadline)
-			time.AfterFunc(time.Until(deadline), func() { a.endSparedJob(m, log) })
+			if _, isTimed := a.units.spared.LoadOrStore(m.Invocation, deadline); !isTimed {
+				time.AfterFunc(time.Until(deadline), func() { a.endSparedJob(m, log) })
+			}
 		}
 		return isSpared
 	})
@@ -41,6 +47,7 @@ func (a *Agent) spareJob(ctx context.Context, t *session, members []member, log 
 
 // endSparedJob ends a run that is still in progress, unless the group has returned to this node.
 func (a *Agent) endSparedJob(job member, log *slog.Logger) {
+	a.units.spared.Delete(job.Invocation)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	t := a.units.session()

@@ -72,3 +72,27 @@ func TestKillSparesAJobUntilTheNextPeriod(t *testing.T) {
 		})
 	}
 }
+
+func TestAJobOutlivesASecondLossOfItsGroup(t *testing.T) {
+	within(t, func(t *testing.T, w *fakeSystemd) {
+		a, timer, job := addRunningJob(t, w, time.Hour)
+		stop := func(ctx context.Context, call *agents.Call) agents.Report {
+			call.SparesJob = true
+			return a.Stop(ctx, call)
+		}
+		takes(t, stop, agents.Stopped, 0)
+		w.set(timer, func(u *unit) {
+			u.Active = "active"
+			u.Schedule.Triggered = 0
+		})
+		takes(t, stop, agents.Stopped, 0)
+		for _, want := range []string{"activating", "inactive"} {
+			w.set(job, func(u *unit) {
+				if u.Active != want {
+					t.Errorf("the job is %s, want %s", u.Active, want)
+				}
+			})
+			time.Sleep(time.Hour)
+		}
+	})
+}

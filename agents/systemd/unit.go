@@ -30,6 +30,7 @@ type Units struct {
 
 	reloads      reloads
 	targetActive atomic.Bool // this daemon has activated the target
+	spared       sync.Map    // the deadline of each job that has outlived its timer, by its invocation
 }
 
 // ErrAbsent means that systemd is not running on this node.

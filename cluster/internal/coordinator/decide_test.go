@@ -42,6 +42,14 @@ func TestFencingForGroup(t *testing.T) {
 	})
 }
 
+func TestFencingAfterAWaivedLease(t *testing.T) {
+	waived := func(f *fixture) { f.state.Nodes["n2"].Waiver.Ended = 1 }
+	verify(t, given(silent("n2"), waived), marksForFencing(decideGroup), []example[bool]{
+		{"the end of the lease proves nothing for a group that requires quorum", true, given(requires(config.RequiresQuorum))},
+		{"a group that requires nothing needs no proof", false, given(requires(config.RequiresNothing))},
+	})
+}
+
 func TestStartHookRerun(t *testing.T) {
 	common := given(func(f *fixture) { f.web.RanTwice = true })
 	verify(t, common, proposalsOf(decideGroup), []example[string]{

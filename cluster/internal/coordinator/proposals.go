@@ -143,6 +143,9 @@ func subjectOf(record state.Record) string {
 	case *state.UpgradeRecord:
 		return aboutClusterVersion
 	case *state.RequestRecord:
+		if r.Request.Verb == api.RequestRenew {
+			return aboutRestarts
+		}
 		return aboutRequest(r.Request.ID)
 	}
 	return ""

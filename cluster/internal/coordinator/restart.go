@@ -12,16 +12,24 @@ import (
 // exitTimeout is how long a daemon may keep answering after it has announced its restart.
 const exitTimeout = time.Minute
 
+// aboutRestarts is the subject of all announcements of a restart, because each changes the quorum that the next one finds.
+const aboutRestarts = "restarts"
+
 // checkRenew names the owners that would lose their leases together with the vote of the restarting daemon. An owner that
-// is absent already gets no waiver, which would only hold up its failover.
+// has failed gets no waiver, which would only hold up its failover.
 func (c *Coordinator) checkRenew(req *api.Request) *api.RequestResult {
+	if c.isProposed(aboutRestarts) {
+		return state.Refuse(api.CodeAgain, "another daemon is just announcing its restart: try again")
+	}
 	req.Waived = nil
 	if c.KeepsQuorumWithout(req.Node) {
 		return nil
 	}
 	for _, g := range c.log.State.OrderedGroups() {
-		isOtherOwner := g.Owner != req.Node && !slices.Contains(req.Waived, g.Owner)
-		if g.Owner != "" && isOtherOwner && c.presenceOf(g.Owner) == Present {
+		if g.Owner == "" || g.Owner == req.Node || slices.Contains(req.Waived, g.Owner) {
+			continue
+		}
+		if c.presenceOf(g.Owner) <= Present || c.log.State.Node(g.Owner).Waiver.Restarting {
 			req.Waived = append(req.Waived, g.Owner)
 		}
 	}

@@ -52,7 +52,7 @@ func (w *claimWatch) update() {
 	}
 }
 
-// begin asks the driver to watch the first address of each group that another node could start at once.
+// begin asks the driver to watch the first address of each group that runs here.
 func (w *claimWatch) begin() {
 	ln := w.local
 	w.phase = claimsSettled
@@ -65,7 +65,7 @@ func (w *claimWatch) begin() {
 	watch := protocol.WatchClaims{Interval: ln.consensus.Keepalive() / 2}
 	for _, lg := range ln.sortedGroups() {
 		g := ln.loggedGroup(lg)
-		if g == nil || g.Owner != ln.Self || !lg.active() || !g.Spec.MayOverlap() {
+		if g == nil || g.Owner != ln.Self || !lg.active() {
 			continue
 		}
 		if i := slices.IndexFunc(g.Spec.Resources, func(r config.Resource) bool { return r.Address }); i >= 0 {

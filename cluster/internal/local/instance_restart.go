@@ -67,7 +67,8 @@ func (x *instance) isHung(status unitstate.Status) bool {
 // failsToStartElsewhere reports whether the unit is down on another node, and does not come up there. The cause may be
 // common to all nodes, such as a name that cannot be resolved, and a restart would then end an instance that still serves.
 func (x *instance) failsToStartElsewhere() bool {
-	return slices.ContainsFunc(x.local.view.Checks, func(result api.CheckStatus) bool {
+	view := x.local.view
+	return view != nil && slices.ContainsFunc(view.Checks, func(result api.CheckStatus) bool {
 		return result.Name == x.def.Name && result.Instance == api.InstanceDown
 	})
 }
@@ -109,7 +110,7 @@ func (x *instance) mayTakeOver(o outlook, node string) bool {
 	if other.Instance == api.InstanceUnhealthy {
 		return x.failingSince.Boot-x.peerFailures[node].seenAt.Boot < commonFaultWindow
 	}
-	return other.State != api.CheckOK && other.Instance != api.InstanceDown
+	return other.State != api.CheckOK
 }
 
 // outlook is what this node knows of a group's place, from its log and from the coordinator's view.

@@ -91,3 +91,17 @@ func TestMayKeepUnclaimed(t *testing.T) {
 		{"a node that the others will count as off stops", fencedByWatchdog("n1"), false},
 	})
 }
+
+func TestMayKeepUnplugged(t *testing.T) {
+	given := running(3, serviceAddress, service("nginx"))
+	withFailedHook := groupEdited(func(g *config.Group) { g.Hooks.Failed = []string{"notify"} })
+	verify(t, given, func(f *fixture) bool { return f.web.MayKeepUnplugged(f.State, "n1") }, []rule[bool]{
+		{"a service behind a virtual IP is kept", asGiven, true},
+		{"a group that still requires quorum stops", steps(requiring(config.RequiresQuorum), aboutToRequire(config.RequiresNothing)), false},
+		{"a group that may already require quorum stops", aboutToRequire(config.RequiresQuorum), false},
+		{"a node that the others will count as off stops", fencedByWatchdog("n1"), false},
+		{"a service without an address stops", withResources(service("worker")), false},
+		{"an address alone has nothing to keep", withResources(serviceAddress), false},
+		{"a group with the hook failed stops", withFailedHook, false},
+	})
+}

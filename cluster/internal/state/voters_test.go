@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -65,6 +66,8 @@ func TestMayKeepWithoutQuorum(t *testing.T) {
 		{"no majority exists without a voter while another is absent", asGiven, false},
 		{"an owner without a vote may be cut off from a majority", steps(withoutVote("n1"), demoted("n1")), true},
 		{"an owner may have missed the return of a voter", returned, true},
+		{"an owner keeps its groups while its daemon restarts", requested(api.Request{Verb: api.RequestRenew, Node: "n1"}), true},
+		{"a group that has only one node is kept", groupEdited(func(g *config.Group) { g.Nodes = []string{"n1"} }), true},
 		{"an owner that has shut down keeps nothing", steps(shutDown("n1"), returned), false},
 		{"a group that requires quorum stops anyway", steps(returned, requiring(config.RequiresQuorum)), false},
 		{"an asynchronous database stops anyway", steps(returned, asynchronous), false},
