@@ -3,7 +3,6 @@ package realtime
 import (
 	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	"haven/internal/process"
@@ -17,22 +16,8 @@ import (
 func raisePriority() error {
 	// Since Linux 6.12, a thread with a short slice is scheduled sooner. Older kernels ignore this.
 	const slice = 100 * time.Microsecond
-
-	// This single pass can miss a thread that is created meanwhile. process.SetScheduling would not, but with it the
-	// scenario upgrade/rolling-nfs-and-director stalls at the daemon's start, for a reason that is not known.
-	threads, err := os.ReadDir("/proc/self/task")
-	if err != nil {
+	if err := process.SetScheduling(unix.SchedAttr{Nice: -20, Runtime: uint64(slice)}); err != nil {
 		return err
-	}
-	for _, t := range threads {
-		id, err := strconv.Atoi(t.Name())
-		if err != nil {
-			continue
-		}
-		attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Nice: -20, Runtime: uint64(slice)}
-		if err := unix.SchedSetAttr(id, &attr, 0); err != nil && err != unix.ESRCH {
-			return err
-		}
 	}
 
 	// With autogroups, a thread's niceness counts only within its session. The session has a niceness of
