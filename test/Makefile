@@ -151,7 +151,7 @@ vulncheck: ## look for known vulnerabilities in the code that Haven calls, if go
 	@../scripts/vulncheck
 
 ##@ The core, in simulation:
-promises: ## judge SEEDS simulated clusters of each family by the five promises (FROM=seed; ONLY=regexp)
+promises: ## judge SEEDS simulated clusters of each family by the six promises (FROM=seed; ONLY=regexp)
 	cd .. && go run ./test/core/promises -seeds $(strip $(SEEDS)) -from $(strip $(FROM)) -only '$(strip $(ONLY))'
 	cd .. && go run ./test/core/mutants -promises
 

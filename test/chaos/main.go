@@ -14,7 +14,7 @@
 // With -mixed, the clusters of faults and hands are in the middle of a rolling upgrade (versions.go).
 //
 // There is one audit. Each of its checks applies to every mix in which its precondition holds. Those that judge one of
-// the five promises name it (campaign.Promise). No machine of this lab has data that could be lost, so the promise on
+// the promises name it (campaign.Promise). No machine of this lab has data that could be lost, so the promise on
 // acknowledged writes is left to the programs for databases and for NFS.
 //
 //   - At all times (audit.go): no group has two owners, services start and stop in order, a resource that has left the
