@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"haven/cluster/protocol"
-	"haven/internal/packagelock"
 	"haven/internal/process"
 )
 
@@ -19,11 +18,11 @@ type installation struct {
 	inProgress bool
 }
 
-// WatchInstallations reports when a package manager begins to change packages, and when it has finished, until the context
-// ends.
-func (m *Manager) WatchInstallations(ctx context.Context) {
+// WatchInstallations reports when a package manager begins to change the package of a resource, and when it has finished,
+// until the context ends.
+func (m *Manager) WatchInstallations(ctx context.Context, isInProgress func() bool) {
 	for process.Pause(ctx, process.UntilTick(installationInterval)) == nil {
-		m.reportInstallation(packagelock.IsChangingPackages)
+		m.reportInstallation(isInProgress)
 	}
 }
 

@@ -161,7 +161,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Stopped}
 	}
 	s := d.probe(ctx)
-	if c.Purpose == agents.CheckHealth && c.MayRestart && s.stopped() && d.unit.AwaitsPackage(ctx) {
+	hasEnded := s.stopped() || s.mainExited() // the unit's stop command may outlast the server
+	if c.Purpose == agents.CheckHealth && c.MayRestart && hasEnded && d.unit.AwaitsPackage(ctx) {
 		return agents.Reportf(agents.Upgrading, "%w", errUpgrading)
 	}
 	if c.Purpose == agents.CheckHealth {

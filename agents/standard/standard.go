@@ -73,6 +73,10 @@ func (s *Set) signalRisks() {
 	}
 }
 
+// IsUpgrading reports whether a package manager is changing the package of a unit or a database that the registry has
+// looked up.
+func (s *Set) IsUpgrading() bool { return s.units.IsUpgradingAny() }
+
 // New returns a registry of all native agents, scripts, systemd units and OCF agents.
 func New(o Options) *agents.Registry { return NewSet(o).Registry }
 

@@ -12,7 +12,7 @@ import (
 type history struct {
 	mu        sync.Mutex
 	shortRuns map[string]shortRuns // by unit
-	upgrades  map[string]time.Time // by unit: since when it has been found stopped beside a package manager
+	upgrades  map[string]upgrade   // by unit
 	queued    map[string]queuedJob // by unit
 }
 
@@ -73,24 +73,31 @@ func (h *history) lastChange(s state) time.Duration {
 	return max(s.Changed, h.queued[s.ID].seen)
 }
 
+// upgrade is a stop of a unit by a package manager.
+type upgrade struct {
+	stop  time.Duration // the unit's state.Ended, which tells this stop from the next
+	since time.Time     // when it was first found
+}
+
 // beginUpgrade notes that a package manager has stopped a unit, and returns for how long that has been known.
-func (h *history) beginUpgrade(unit string) time.Duration {
+func (h *history) beginUpgrade(unit string, stop time.Duration) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.upgrades == nil {
-		h.upgrades = map[string]time.Time{}
+		h.upgrades = map[string]upgrade{}
 	}
-	if h.upgrades[unit].IsZero() {
-		h.upgrades[unit] = time.Now()
+	if known, ok := h.upgrades[unit]; !ok || known.stop != stop {
+		h.upgrades[unit] = upgrade{stop: stop, since: time.Now()}
 	}
-	return time.Since(h.upgrades[unit])
+	return time.Since(h.upgrades[unit].since)
 }
 
 // isInUpgrade reports whether beginUpgrade has been called for a unit, and endUpgrade has not.
 func (h *history) isInUpgrade(unit string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return !h.upgrades[unit].IsZero()
+	_, ok := h.upgrades[unit]
+	return ok
 }
 
 func (h *history) endUpgrade(unit string) {

@@ -26,6 +26,7 @@ type Units struct {
 	idle idleConnection                     // used only with dial
 
 	mayHaveStopped func(names ...string) bool // nil: packagelock.MayHaveStopped
+	services       sync.Map                   // the serviceName of each unit that has been asked for
 	history        history
 
 	reloads      reloads
@@ -47,6 +48,7 @@ func (u *Units) Unit(name string) (agent agents.Agent, path string, err error) {
 	if err := u.checkRunning(); err != nil {
 		return nil, "", err
 	}
+	u.noteService(unit)
 	return &Agent{units: u, unit: unit}, u.findUnitFile(unit), nil
 }
 

@@ -17,17 +17,33 @@ import (
 
 // awaitsPackage reports whether a unit that should run, and has stopped cleanly, must be left alone for now.
 func (a *Agent) awaitsPackage(s state, limit time.Duration) bool {
-	return a.isBeingUpgraded(s.ID) && a.units.history.beginUpgrade(a.unit) < limit
+	return a.isBeingUpgraded(s.ID) && a.units.history.beginUpgrade(a.unit, s.Ended) < limit
 }
 
 // isBeingUpgraded reports whether a package that could have stopped the unit has yet to be configured. id is the unit's
 // own name, because the one in the configuration may be an alias.
 func (a *Agent) isBeingUpgraded(id string) bool {
-	mayHaveStopped := packagelock.MayHaveStopped
-	if a.units.mayHaveStopped != nil {
-		mayHaveStopped = a.units.mayHaveStopped
+	a.units.noteService(id)
+	return a.units.isUpgrading(serviceName(a.unit), serviceName(id))
+}
+
+func (u *Units) isUpgrading(services ...string) bool {
+	if u.mayHaveStopped != nil {
+		return u.mayHaveStopped(services...)
 	}
-	return mayHaveStopped(serviceName(a.unit), serviceName(id))
+	return packagelock.MayHaveStopped(services...)
+}
+
+func (u *Units) noteService(unit string) { u.services.Store(serviceName(unit), true) }
+
+// IsUpgradingAny reports whether a package is being changed that may stop any unit for which u has returned an agent or a
+// Service. It reads the package manager's files, and is safe for concurrent use.
+func (u *Units) IsUpgradingAny() bool {
+	var services []string
+	for name := range u.services.Range {
+		services = append(services, name.(string))
+	}
+	return len(services) > 0 && u.isUpgrading(services...)
 }
 
 // serviceName returns a unit's name without its instance and type, as a package's script would write it.
@@ -36,18 +52,14 @@ func serviceName(unit string) string {
 	return name
 }
 
-// AwaitsPackage reports whether the service is stopped for the upgrade of its package, and must not be started yet. The
-// result is false if systemd does not answer.
+// AwaitsPackage reports whether the service is stopping or stopped for the upgrade of its package, and must not be started
+// yet. The result is false if systemd does not answer.
 func (s *Service) AwaitsPackage(ctx context.Context) (awaits bool) {
 	a := &s.agent
 	_ = s.withSession(func(t *session) error {
 		current, err := t.inspect(ctx, a.unit)
-		isUpgraded := err == nil && current.isStoppedWithoutCrash() && a.isBeingUpgraded(current.ID)
-		if isUpgraded {
-			awaits = a.units.history.beginUpgrade(a.unit) < stallTimeout
-		} else {
-			a.units.history.endUpgrade(a.unit)
-		}
+		isStopping := current.Active == "deactivating" && current.Result == "success"
+		awaits = err == nil && (isStopping || current.isStoppedWithoutCrash()) && a.awaitsPackage(current, stallTimeout)
 		return err
 	})
 	return awaits

@@ -70,7 +70,8 @@ const (
 	NoticeSynchronous  NoticeKind = "synchronous"   // the primary of Group on Node is alone, or has replicas in sync
 	NoticeDetach       NoticeKind = "detach"        // Group is taken from an offline node, to elect a new primary
 	NoticeArmed        NoticeKind = "armed"         // Node has a watchdog
-	NoticeThawed       NoticeKind = "thawed"        // the restart of Node's daemon has ended unfinished
+	NoticeThawed       NoticeKind = "thawed"        // Node knows that its maintenance has ended
+	NoticeNoDaemon     NoticeKind = "no-daemon"     // the restart of Node's daemon has ended unfinished
 	NoticeActivate     NoticeKind = "activate"      // a configuration is in force
 	NoticeCanceled     NoticeKind = "canceled"      // the pending configuration Digest cannot become active
 	NoticeRemove       NoticeKind = "remove"        // Node is no longer part of the cluster

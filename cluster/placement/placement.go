@@ -66,7 +66,7 @@ type Candidate struct {
 	FailedStart   bool // the last start of the group on the node has failed
 	Checks        Fitness
 	Shortage      bool   // the node would have to start the group, and may lack the system resources to run agents
-	Installing    bool   // a package manager is at work, and the group would have to start on the node, or waits for a package
+	Installing    bool   // the package of some resource is being changed, and the group would have to start on the node, or waits for a package
 	Disk          string // why the node cannot write the cluster's log, or empty
 	LinkDown      bool   // the node has a soft failure, such as no carrier
 	Suspected     string // why gossip suspects the node, or empty; suspicion never excludes a node

@@ -500,7 +500,8 @@ func (a *assessment) assessUnconfirmedHosts(g api.GroupStatus) {
 			Fix:      lines("restore contact with "+node+"; Haven then stops the group there", confirmIfOff(node)),
 		}
 		if g.Owner != "" {
-			p.Cause = node + " lost contact while another voter was offline; if it is still up, it keeps running its groups without quorum"
+			p.Cause = node + " has lost contact at a time when it needed no quorum, as while a voter is offline or a daemon restarts; " +
+				"if it is still up, it keeps running its groups"
 			p.Impact = "the group may be running on both " + node + " and " + g.Owner
 		}
 		a.report(p)

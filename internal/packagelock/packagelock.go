@@ -19,9 +19,6 @@ var (
 // manager's way.
 func IsInstalling() bool { return isDpkgLocked() || isRPMLocked() }
 
-// IsChangingPackages is like IsInstalling, but false while apt only downloads packages or waits for an answer.
-func IsChangingPackages() bool { return isRPMLocked() || len(unfinishedPackages()) > 0 }
-
 // MayHaveStopped reports whether a package manager is changing a package that could have stopped a service with one of
 // these names, such as nginx. A package of dpkg can do so only by naming the service in its scripts. rpm does not show its
 // progress, so any of its transactions counts.

@@ -63,20 +63,20 @@ func stanza(name, state string) string {
 
 func TestProgressOfDpkg(t *testing.T) {
 	for _, c := range []struct {
-		name           string
-		status         string
-		updates        []string
-		unlocked       bool
-		changes, stops bool
+		name     string
+		status   string
+		updates  []string
+		unlocked bool
+		stops    bool
 	}{
 		{name: "apt waits for an answer", status: stanza("site", "installed")},
-		{name: "another package is being configured", updates: []string{stanza("kernel", "half-configured")}, changes: true},
+		{name: "another package is being configured", updates: []string{stanza("kernel", "half-configured")}},
 		{name: "the package's stop script runs", status: stanza("site", "installed"), updates: []string{stanza("site", "half-configured")},
-			changes: true, stops: true},
-		{name: "apt is between two runs of dpkg", status: stanza("kernel", "installed") + stanza("site", "unpacked"), changes: true, stops: true},
-		{name: "the package has several architectures", status: stanza("library", "half-installed"), changes: true, stops: true},
+			stops: true},
+		{name: "apt is between two runs of dpkg", status: stanza("kernel", "installed") + stanza("site", "unpacked"), stops: true},
+		{name: "the package has several architectures", status: stanza("library", "half-installed"), stops: true},
 		{name: "the package is configured, and the next one is not", status: stanza("site", "unpacked") + stanza("kernel", "unpacked"),
-			updates: []string{stanza("site", "half-configured"), stanza("site", "installed")}, changes: true},
+			updates: []string{stanza("site", "half-configured"), stanza("site", "installed")}},
 		{name: "dpkg was interrupted", status: stanza("site", "unpacked"), unlocked: true},
 	} {
 		useEmptyDatabases(t)
@@ -90,8 +90,8 @@ func TestProgressOfDpkg(t *testing.T) {
 		if !c.unlocked {
 			lock(t, dpkgDir+"/lock-frontend", unix.F_WRLCK)
 		}
-		if changes, stops := IsChangingPackages(), MayHaveStopped("web", "nginx"); changes != c.changes || stops != c.stops {
-			t.Errorf("%s: packages are being changed: %t; one may have stopped nginx: %t", c.name, changes, stops)
+		if stops := MayHaveStopped("web", "nginx"); stops != c.stops {
+			t.Errorf("%s: a package may have stopped nginx: %t", c.name, stops)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestProgressOfDpkg(t *testing.T) {
 func TestAnyTransactionOfRPMCounts(t *testing.T) {
 	useEmptyDatabases(t)
 	lock(t, rpmDir+"/.rpm.lock", unix.F_WRLCK)
-	if !IsInstalling() || !IsChangingPackages() || !MayHaveStopped("nginx") {
+	if !IsInstalling() || !MayHaveStopped("nginx") {
 		t.Error("the transaction has gone unnoticed")
 	}
 }

@@ -22,8 +22,9 @@ func (m *Member) pingRestartingMachines() {
 	if !m.Log.HasState() {
 		return
 	}
+	m.followsRestart = m.followsRestart || m.isCompletingRestart()
 	for _, node := range m.OtherNodes() {
-		if ns := m.Log.State.Nodes[node]; ns == nil || !ns.Waiver.Restarting {
+		if !m.suspectsRestart(node) {
 			delete(m.restarting, node)
 			continue
 		}
@@ -46,12 +47,27 @@ func (m *Member) MachineAnswered(node string) {
 	}
 }
 
-// MayBeRestarting reports whether another node's daemon has announced a restart, and its machine has answered within
-// deadtime.
+// suspectsRestart reports whether another node's daemon has announced a restart, or may have done so unheard. Daemons often
+// restart together, and this node has heard nothing during its own restart.
+func (m *Member) suspectsRestart(node string) bool {
+	return m.Log.State.Node(node).Waiver.Restarting || m.isCompletingRestart()
+}
+
+// MayBeRestarting reports whether suspectsRestart holds for a node whose machine has answered within deadtime.
 func (m *Member) MayBeRestarting(node string) bool {
-	if !m.Log.State.Node(node).Waiver.Restarting {
+	if !m.suspectsRestart(node) {
 		return false
 	}
 	machine := m.restarting[node] // nil in the step that has applied the announcement
 	return machine == nil || !m.SurelyElapsed(machine.answered, m.LongestDeadtime())
+}
+
+// isCompletingRestart reports whether this daemon has replaced one that has announced its restart, and has yet to join. Such
+// a node has not booted alone: its network is up, and it has been a member all along.
+func (m *Member) isCompletingRestart() bool {
+	if !m.Log.HasState() {
+		return false
+	}
+	ns := m.Log.State.Node(m.Self)
+	return ns.Waiver.Restarting && ns.Boot == m.Options.Boot && ns.RunID != m.Options.RunID
 }

@@ -120,8 +120,14 @@ func (m *Member) LongestGrace() time.Duration { return m.Config().Timing().Grace
 // as silent.
 func (m *Member) LongestDeadtime() time.Duration { return m.Config().Deadtime }
 
-// Initdead returns the deadtime of a node that this daemon has never heard.
-func (m *Member) Initdead() time.Duration { return max(m.Config().Initdead, m.Deadtime()) }
+// Initdead returns the deadtime of a node that this daemon has never heard. The extra time is for machines that are
+// booting together, so it does not apply after a restart of the daemon.
+func (m *Member) Initdead() time.Duration {
+	if m.followsRestart {
+		return m.Deadtime()
+	}
+	return max(m.Config().Initdead, m.Deadtime())
+}
 
 // Slack returns the allowance for an election's own work. It is four commits of the slowest
 // voter's store, and at least 100 ms. The commit time is the 99th percentile, measured when

@@ -42,12 +42,30 @@ func TestFencingForGroup(t *testing.T) {
 	})
 }
 
+func waivedLease(node string) change {
+	return func(f *fixture) { f.state.Nodes[node].Waiver.Ended = 1 }
+}
+
 func TestFencingAfterAWaivedLease(t *testing.T) {
-	waived := func(f *fixture) { f.state.Nodes["n2"].Waiver.Ended = 1 }
-	verify(t, given(silent("n2"), waived), marksForFencing(decideGroup), []example[bool]{
+	rule := func(f *fixture) bool { return f.needsFencing(f.web, "n2", f.web.Spec.Requires) }
+	verify(t, given(silent("n2"), waivedLease("n2")), rule, []example[bool]{
 		{"the end of the lease proves nothing for a group that requires quorum", true, given(requires(config.RequiresQuorum))},
 		{"a group that requires nothing needs no proof", false, given(requires(config.RequiresNothing))},
 	})
+}
+
+func TestOnlyAPrimaryWithAWaivedLeaseHoldsUpItsGroup(t *testing.T) {
+	asynchronous := func(f *fixture) {
+		for i := range f.web.Spec.Resources {
+			f.web.Spec.Resources[i].Replication = config.Asynchronous
+		}
+	}
+	for node, isProof := range map[string]bool{"n2": false, "n3": true} {
+		rule := func(f *fixture) bool { return f.silenceProvesStop(f.web, node, config.RequiresNothing) }
+		verify(t, given(withDatabase, asynchronous, silent(node), waivedLease(node)), rule, []example[bool]{
+			{"the silence of " + node, isProof, nil},
+		})
+	}
 }
 
 func TestStartHookRerun(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// exitTimeout is how long a daemon may keep answering after it has announced its restart.
+// exitTimeout is how long a daemon may keep answering after it has announced its restart, and has no start or stop to
+// complete.
 const exitTimeout = time.Minute
 
 // aboutRestarts is the subject of all announcements of a restart, because each changes the quorum that the next one finds.
@@ -22,7 +23,7 @@ func (c *Coordinator) checkRenew(req *api.Request) *api.RequestResult {
 		return state.Refuse(api.CodeAgain, "another daemon is just announcing its restart: try again")
 	}
 	req.Waived = nil
-	if c.KeepsQuorumWithout(req.Node) {
+	if c.KeepsQuorumWithout(req.Node) && !c.log.State.Config.UsesTwoNodeFencing() { // a restarting peer is not fenced
 		return nil
 	}
 	for _, g := range c.log.State.OrderedGroups() {
@@ -58,9 +59,22 @@ func (c *Coordinator) whyRestartEnds(node string) string {
 			return "the machine does not answer"
 		}
 	case Present:
+		if c.isStartingOrStopping(node) {
+			delete(c.restarts, node)
+		}
 		if c.SurelyElapsed(c.restarts.Start(node, c.Now), exitTimeout) {
 			return "the daemon has not exited"
 		}
 	}
 	return ""
+}
+
+// isStartingOrStopping reports whether a node is at work on one of its groups, which its daemon completes before it exits.
+func (c *Coordinator) isStartingOrStopping(node string) bool {
+	for _, report := range c.peers[node].report {
+		if report.State == api.GroupStarting || report.State == api.GroupStopping {
+			return true
+		}
+	}
+	return false
 }

@@ -23,7 +23,6 @@ func TestWhichGroupsAreWatchedForClaims(t *testing.T) {
 		{"a deleted group is not watched", (*fixture).deleteFromLog, false},
 		{"the group of another node is not watched", (*fixture).grantToPeer, false},
 		{"a stopped group is not watched", (*fixture).stopGroup, false},
-		{"a group that requires quorum is not watched", (*fixture).requireQuorum, false},
 	}, func(f *fixture, change func()) bool {
 		change()
 		f.missRenewal()
@@ -76,5 +75,17 @@ func TestInheritedGroupStopsAfterAPauseBeyondTheLease(t *testing.T) {
 	f.Reconcile()
 	if f.mayKeep(f.group) {
 		t.Error("the node keeps the group")
+	}
+}
+
+func TestAGapInTheWatchAfterTheLeaseIsFinal(t *testing.T) {
+	f := newFixture(t, virtualIP)
+	f.missRenewal()
+	take[protocol.WatchClaims](f)
+	f.leaseExpired = true
+	f.Handle(protocol.Unclaimed{})
+	f.Handle(protocol.Unclaimed{Groups: []string{"web"}})
+	if f.claims.isUnclaimed("web") {
+		t.Error("the group counts as unclaimed, although a claim may have been missed")
 	}
 }

@@ -110,7 +110,7 @@ func (x *instance) mayTakeOver(o outlook, node string) bool {
 	if other.Instance == api.InstanceUnhealthy {
 		return x.failingSince.Boot-x.peerFailures[node].seenAt.Boot < commonFaultWindow
 	}
-	return other.State != api.CheckOK
+	return other.State != api.CheckOK && other.Instance != api.InstanceDown
 }
 
 // outlook is what this node knows of a group's place, from its log and from the coordinator's view.

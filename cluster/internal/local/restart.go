@@ -24,7 +24,7 @@ func (ln *Node) AdvanceRestart() {
 		ln.restart.busyAt = ln.Now
 		return
 	}
-	if !ln.index.awaitingPermit.empty() && !ln.SurelyElapsed(ln.restart.busyAt, ln.consensus.Deadtime()) {
+	if (!ln.index.awaitingPermit.empty() || ln.awaitsLifetime()) && !ln.SurelyElapsed(ln.restart.busyAt, ln.consensus.Deadtime()) {
 		return
 	}
 	needsNoLease := ln.isLeaseWaived() || ln.firstActiveGroup() == ""
@@ -47,4 +47,14 @@ func (ln *Node) isOperating() bool {
 // isLeaseWaived reports whether the log lets this node keep its groups without a lease.
 func (ln *Node) isLeaseWaived() bool {
 	return ln.consensus.Log.HasState() && ln.consensus.Log.State.Node(ln.Self).Waiver.IsInForce()
+}
+
+// awaitsLifetime reports whether an address that is to outlive the daemon may still have its short lifetime in the kernel.
+func (ln *Node) awaitsLifetime() bool {
+	for lg := range ln.index.permanent.all() {
+		if !lg.lifetimeSet {
+			return true
+		}
+	}
+	return false
 }

@@ -57,10 +57,10 @@ func (s *State) StoppedWith(g *Group) string {
 	return ""
 }
 
-// Interruptible reports whether a dependent has yet to be interrupted. A frozen dependent is not interrupted, not even
-// after the maintenance if the prerequisite runs again by then.
+// Interruptible reports whether a dependent has yet to be interrupted. A dependent in maintenance is not interrupted, not
+// even after the maintenance if the prerequisite runs again by then.
 func (s *State) Interruptible(g *Group) bool {
-	return g.Owner != "" && g.Interrupted == "" && !s.Frozen(g)
+	return g.Owner != "" && g.Interrupted == "" && !s.IsLeftToOperator(g)
 }
 
 // interrupt marks a dependent to be stopped, even if the prerequisite recovers before the stop. cause says what has

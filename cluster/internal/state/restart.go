@@ -65,5 +65,5 @@ func (r *EndRestartRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		return api.Notice{}, false
 	}
 	s.endRestart(at.index, r.Node)
-	return api.Notice{Level: api.LevelWarn, Kind: api.NoticeThawed, Node: r.Node, Text: r.Reason}, true
+	return api.Notice{Level: api.LevelWarn, Kind: api.NoticeNoDaemon, Node: r.Node, Text: r.Reason}, true
 }

@@ -8,7 +8,9 @@ import (
 
 func TestWhatEndsARestart(t *testing.T) {
 	given := steps(running(3, serviceAddress), requested(api.Request{Verb: api.RequestRenew, Node: "n1", Waived: []string{"n2"}}))
-	isWaived := func(f *fixture) [2]bool { return [2]bool{f.Node("n1").Waiver.IsInForce(), f.Node("n2").Waiver.IsInForce()} }
+	isWaived := func(f *fixture) [2]bool {
+		return [2]bool{f.Node("n1").Waiver.IsInForce(), f.Node("n2").Waiver.IsInForce()}
+	}
 	lasts, ends := [2]bool{true, true}, [2]bool{}
 	verify(t, given, isWaived, []rule[[2]bool]{
 		{"it does not end by itself", asGiven, lasts},

@@ -99,7 +99,9 @@ func listParts(self *node, executors *executors, reports *reports, services *ser
 		{"directors", background(executors.directors.run)},
 		{"configuration of directors", backgroundWithin(time.Second, executors.directors.configureDirectors)},
 		{"shortages", backgroundWithin(time.Second, executors.manager.WatchShortages)},
-		{"installations", backgroundWithin(0, executors.manager.WatchInstallations)}, // reading dpkg's files may hang
+		{"installations", backgroundWithin(0, func(ctx context.Context) { // reading dpkg's files may hang
+			executors.manager.WatchInstallations(ctx, executors.agents.IsUpgrading)
+		})},
 		{"carrier", backgroundWithin(time.Second, func(ctx context.Context) { watchCarrier(ctx, self) })},
 		{"logs of services", backgroundWithin(0, executors.manager.BoundLogs)},
 		{"units", executors.startUnits},

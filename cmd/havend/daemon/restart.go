@@ -59,7 +59,7 @@ func prepareRestart(n *node) bool {
 // announceRestart only logs a failure, because nothing can refuse a restart. The core limits the wait.
 func announceRestart(n *node) {
 	result, _ := n.requests.Request(context.Background(), api.Request{Verb: api.RequestRenew, Node: n.name, By: "systemd"})
-	if result.Code != api.CodeOK {
+	if result.Code != api.CodeOK && !ownStatus(n.published.Status()).Maintenance {
 		n.log.Warn("the cluster has not stored the restart: the groups keep running, but the next havend has to adopt them "+
 			"before the lease ends", "cause", result.Text)
 	}

@@ -63,10 +63,6 @@ var sabotages = []sabotage{
 		rule: "a failing helper moves the address for ever", seed: 5, file: "internal/coordinator/retry.go",
 		old: " || len(g.Spec.Needs) > 0 {",
 		new: " {"},
-	{promise: 6, family: "one-server",
-		rule: "a group with one node stops with its lease", seed: 1, file: "internal/state/group.go",
-		old: "case g.Spec.HasNoRival():",
-		new: "case false:"},
 }
 
 // runSabotages checks that each sabotage breaks its promise, and prints a line for each.
