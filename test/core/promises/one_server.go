@@ -32,6 +32,8 @@ type comparison struct {
 type downtime struct {
 	home string // the machine that has served the group last
 	used time.Duration
+	// lackedNode means that the cluster has lacked one of the group's nodes during this outage; see hasLostLastInstance.
+	lackedNode bool
 }
 
 var (
@@ -127,11 +129,17 @@ func (p *player) compare(g config.Group, machines []simulation.Machine, d time.D
 			p.judge(neverWorse, true, "")
 		}
 		c.groups[g.Name].home = machines[i].Name
+		c.groups[g.Name].lackedNode = false
 		return
 	}
 	account := c.groups[g.Name]
-	if account == nil || c.faults > 0 && (p.isSingleServerDown(g, account.home, machines) || p.isExcepted(g, account.home)) {
+	if account == nil {
 		return
+	}
+	if c.faults > 0 {
+		if p.hasLostLastInstance(g, account) || p.isSingleServerDown(g, account.home, machines) || p.isExcepted(g, account.home) {
+			return
+		}
 	}
 	account.used += d
 	allowed := time.Duration(c.faults)*failoverTime(p.world.File(), g) + c.extra
@@ -179,6 +187,28 @@ func (p *player) isExcepted(g config.Group, home string) bool {
 		return true
 	}
 	return slices.ContainsFunc(p.consoles(), func(node string) bool { return p.awaitsAdministrator(p.world.Status(node), g) })
+}
+
+// hasLostLastInstance reports whether a service that runs on all nodes has ceased to answer on the last node that the
+// cluster had, and has answered on none of its nodes since. The restart of that instance is like that of a service on one
+// node, and may meet a fault that keeps the unit from starting.
+func (p *player) hasLostLastInstance(g config.Group, account *downtime) bool {
+	if len(g.Everywhere) == 0 {
+		return false
+	}
+	answers := func(node string) bool { return !hasSilentService(p.machine(node), g) }
+	for _, console := range p.consoles() {
+		s := p.world.Status(console)
+		present := slices.DeleteFunc(slices.Clone(g.Nodes), func(node string) bool {
+			shown, _ := s.FindNode(node)
+			return !shown.IsPresent()
+		})
+		if s.Quorum && len(present) > 0 && !slices.ContainsFunc(present, answers) {
+			account.lackedNode = account.lackedNode || len(present) < len(g.Nodes)
+			return account.lackedNode
+		}
+	}
+	return false
 }
 
 // awaitsAdministrator reports whether a status shows that the administrator keeps a group down, or that only the
