@@ -121,6 +121,12 @@ func (ln *Node) advanceAndSchedule(lg *localGroup) {
 	ln.index.timers.set(lg, due)
 }
 
+// mayBeOutdated reports whether a group is stopped here, and this node cannot rely on its definition. A group that
+// outlives the lease is restarted as it was defined.
+func (ln *Node) mayBeOutdated(lg *localGroup) bool {
+	return lg.allStopped() && !ln.catchUp.trusts(lg.def) && !(ln.hasJoined() && ln.restartsWithoutLease(lg))
+}
+
 // advance starts the next operation of one group: a probe, a start, a stop or monitors.
 func (ln *Node) advance(lg *localGroup) {
 	ln.updateAdoption(lg)
@@ -146,8 +152,7 @@ func (ln *Node) advance(lg *localGroup) {
 		return
 	}
 
-	outdated := lg.allStopped() && !ln.catchUp.trusts(lg.def) && !(ln.hasJoined() && ln.restartsWithoutLease(lg))
-	if outdated || lg.retired() || lg.phase == groupSuperseded {
+	if ln.mayBeOutdated(lg) || lg.retired() || lg.phase == groupSuperseded {
 		lg.leaseExpired = false
 		lg.on(groupStartWithdrawn)
 		return
