@@ -121,10 +121,23 @@ func (s *step) unexplainedOverlap(g draft.Group, o observer.Overlap) (unexplaine
 		for _, unable := range append(s.unableToStop(g, o.A), s.unableToStop(g, o.B)...) {
 			excuses = append(excuses, unable.Extend(recoveryTimeout))
 		}
+		for _, p := range s.partitionsWithoutCarrier(o.A, o.B) {
+			excuses = append(excuses, p.Extend(2*timing.Keepalive+slack))
+		}
 	}
 	// Address lifetimes are whole seconds, and the kernel enforces them to within 200 ms.
 	const expiryDelay = 1200 * time.Millisecond
 	return span.Total(o.Subtract(excuses)), lease - timing.Deadtime + timing.Keepalive + expiryDelay + slack + stalled
+}
+
+// partitionsWithoutCarrier returns the partitions of two nodes in which one of them had no cable for some time. Such a
+// node keeps its services until it learns of the takeover.
+func (s *step) partitionsWithoutCarrier(a, b string) []span.Span {
+	network := s.site.Network
+	unplugged := append(network.Unplugged(a, s.window.Begin), network.Unplugged(b, s.window.Begin)...)
+	return slices.DeleteFunc(network.Partitions(a, b, s.window.Begin), func(p span.Span) bool {
+		return span.Total(p.Subtract(unplugged)) == p.Length()
+	})
 }
 
 // unableToStop returns the spans in which a node could not stop the services of a group.

@@ -17,7 +17,8 @@ type Network struct {
 
 	mu         sync.Mutex
 	cuts       map[Cut]int
-	partitions map[pair]*span.History // when two machines had no link that works both ways
+	partitions map[pair]*span.History   // when two machines had no link that works both ways
+	unplugged  map[string]*span.History // when all cables of a machine were out
 }
 
 // Cut is a place at which the network can be broken.
@@ -33,8 +34,10 @@ type pair struct{ a, b string } // a < b
 
 func newNetwork(l *lab.Lab, links int) *Network {
 	n := &Network{lab: l, links: links, cuts: map[Cut]int{}, partitions: map[pair]*span.History{}}
+	n.unplugged = map[string]*span.History{}
 	nodes := l.Nodes()
 	for i, a := range nodes {
+		n.unplugged[a.Name()] = new(span.History)
 		for _, b := range nodes[i+1:] {
 			n.partitions[pair{a.Name(), b.Name()}] = new(span.History)
 		}
@@ -96,7 +99,30 @@ func (n *Network) change(cuts []Cut, delta int) (err error) {
 			history.Begin(begin)
 		}
 	}
+	for machine, history := range n.unplugged {
+		if n.hasCable(machine) {
+			history.End()
+		} else {
+			history.Begin(begin)
+		}
+	}
 	return err
+}
+
+func (n *Network) hasCable(machine string) bool {
+	for link := range n.links {
+		if n.cuts[Cut{From: machine, Link: link}] == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Unplugged returns the spans since the given time in which a machine had no cable at all.
+func (n *Network) Unplugged(machine string, since time.Time) []span.Span {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.unplugged[machine].After(since)
 }
 
 // apply makes or undoes a cut in the lab. A machine that is off gets its cuts when it boots.

@@ -118,8 +118,17 @@ func TestAllLinksCutAndHealed(t *testing.T) {
 			return c.Runs("n2", "web", "n2")
 		})
 		if shape.name != twoNodes.name {
-			// The node without quorum stops the group when its lease expires.
-			c.soon("n1 stops the group", func() error { return c.only("n2", vip, "web") })
+			// The node without quorum drops the address when its lease expires. Its service reaches nobody, and keeps
+			// running until the node learns of the takeover.
+			c.soon("n1 drops the address", func() error {
+				if n1.HasAddress(vip) {
+					return fmt.Errorf("n1 still has it")
+				}
+				return nil
+			})
+			if !c.serves("n1", "web") {
+				t.Error("n1 has stopped its service, although it has no carrier")
+			}
 		}
 		before := map[string]int{"n1": c.count("n1", "web", "started"), "n2": c.count("n2", "web", "started")}
 		healed := time.Now()

@@ -112,7 +112,7 @@
 //
 // where CLAIM is
 //
-//	group G runs on HOSTS     one of them reports running it, and no other node does
+//	group G runs on HOSTS     one of them reports running it, and no other node that has its addresses does
 //	group G runs nowhere      no node reports running it
 //	group G is STATE          as in haven status: stopped, failed, blocked …
 //	HOSTS online              each reports exactly these as online and voting

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -161,6 +162,22 @@ func (pb *playback) status(ctx context.Context, h Host) (report control.Report, 
 // activeStates are those in which a group may have resources running on its owner.
 var activeStates = []api.GroupState{api.GroupRunning, api.GroupStarting, api.GroupStopping}
 
+// hasDroppedAddress reports whether a node without quorum has given up a virtual IP of a group. Without a carrier, the node
+// keeps the services behind that address, but they serve nobody.
+func hasDroppedAddress(report control.Report, group api.GroupStatus) bool {
+	return !report.Quorum && slices.ContainsFunc(group.Resources, func(r api.ResourceStatus) bool {
+		_, err := netip.ParseAddr(r.Name)
+		return err == nil && r.State != api.ResourceRunning
+	})
+}
+
+// countsAsActive reports whether a node's report shows the group as active on that node. A claim that the group runs nowhere
+// also counts the services that the node has kept.
+func (c groupClaim) countsAsActive(node string, report control.Report, group api.GroupStatus) bool {
+	isActive := group.Owner == node && slices.Contains(activeStates, group.State)
+	return isActive && (len(c.owners) == 0 || !hasDroppedAddress(report, group))
+}
+
 func (pb *playback) checkGroup(ctx context.Context, c groupClaim) error {
 	members := pb.scenario.Topology.Members()
 	reports, failures := pb.statuses(ctx, members)
@@ -178,7 +195,7 @@ func (pb *playback) checkGroup(ctx context.Context, c groupClaim) error {
 
 		group := report.Groups[i]
 		mismatch := fmt.Errorf("%s says: group %s is %s on %q", name, c.group, group.State, group.Owner)
-		activeHere := group.Owner == name && slices.Contains(activeStates, group.State)
+		activeHere := c.countsAsActive(name, report, group)
 		runsHere := activeHere && group.State == api.GroupRunning
 		switch {
 		case c.state != "" && report.Coordinator != name:
