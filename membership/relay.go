@@ -147,7 +147,7 @@ func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr)
 		return
 	}
 	p.lastRelayed.Store(t.now())
-	p.proved.Store(f.proved)
+	p.proved.record(&f)
 	t.handleData(&f, sender, p)
 	if f.kind == kindResponse {
 		t.releasePending(f.instance)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"haven/config"
@@ -47,7 +48,7 @@ type peer struct {
 	down           chan struct{} // signalled in each round in which a link is down
 
 	witness atomic.Bool // the peer is configured as a witness
-	proved  atomic.Bool // the peer's newest frame had a proof of the node key
+	proved  newestProof
 
 	backlog   backlog
 	rateLimit rateLimiter
@@ -258,4 +259,29 @@ func parseLinkAddress(node, text string) (netip.Addr, error) {
 		return a, fmt.Errorf("node %s: %s cannot be used for a link: use a global or private address", node, text)
 	}
 	return a, nil
+}
+
+// newestProof says whether a peer's newest frame had a proof of the node key. A witness gives that key up during a
+// rotation, and could not decrypt its messages if a delayed frame made the nodes use the key again.
+type newestProof struct {
+	mu       sync.Mutex
+	instance instance
+	seq      uint64
+	proved   bool
+}
+
+func (n *newestProof) record(f *frame) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if f.instance != n.instance || f.seq > n.seq {
+		n.instance = f.instance
+		n.seq = f.seq
+		n.proved = f.proved
+	}
+}
+
+func (n *newestProof) isValid() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.proved
 }

@@ -88,7 +88,7 @@ func (s *sealer) seal(b []byte, to string) []byte {
 func (s *sealer) encrypt(b []byte, id uint64, plain []byte, p *peer) []byte {
 	c := s.ciphers(p.name)
 	cipher := c.private
-	hasOnlyWitnessKey := p.witness.Load() && !p.proved.Load()
+	hasOnlyWitnessKey := p.witness.Load() && !p.proved.isValid()
 	if cipher == nil || hasOnlyWitnessKey {
 		cipher = c.common
 	}

@@ -172,7 +172,7 @@ func (t *transport) receive(link int, b []byte, from netip.AddrPort) {
 		t.counts.duplicates.Add(1)
 		return
 	}
-	p.proved.Store(f.proved)
+	p.proved.record(&f)
 	t.handle(&f, sender, link, from, p)
 }
 

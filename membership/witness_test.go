@@ -154,8 +154,10 @@ func TestKeysChangeWithoutLoss(t *testing.T) {
 	fresh := key.New()
 	for _, keys := range []key.Keys{{testKey, fresh}, {fresh, testKey}, {fresh}} {
 		for i, changed := range all {
-			if changed.options.Keys.Set(keys); i == 2 {
+			if i == 2 {
 				changed.options.Keys.Set(keys.Witness())
+			} else {
+				changed.options.Keys.Set(keys)
 			}
 			for _, way := range [][2]int{{2, 0}, {2, 1}, {0, 1}, {1, 0}, {0, 2}, {1, 2}} {
 				text := noise(maxShortMessage + 1)
@@ -168,6 +170,19 @@ func TestKeysChangeWithoutLoss(t *testing.T) {
 		if log := n.log.String(); strings.Contains(log, "not authenticated with the node key") {
 			t.Errorf("%s: %s", n.name, log)
 		}
+	}
+}
+
+func TestDelayedFrameDoesNotRestoreTheProofOfAWitness(t *testing.T) {
+	var proof newestProof
+	proof.record(&frame{seq: 2, proved: false})
+	proof.record(&frame{seq: 1, proved: true})
+	if proof.isValid() {
+		t.Error("the witness counts as having the node key, which it has given up")
+	}
+	proof.record(&frame{instance: instance{1}, seq: 1, proved: true})
+	if !proof.isValid() {
+		t.Error("the proof of a later daemon does not count")
 	}
 }
 
