@@ -31,7 +31,9 @@ type Service struct {
 // Service returns the service of that name. It does not ask systemd.
 func (u *Units) Service(name string) (*Service, error) {
 	unit, err := unitName(name + ".service")
-	u.noteService(unit)
+	if err == nil {
+		u.noteService(unit)
+	}
 	return &Service{agent: Agent{units: u, unit: unit, hasEnvironmentFile: true}}, err
 }
 

@@ -23,7 +23,7 @@ func (a *Agent) spareDeadline(ctx context.Context, t *session, m member) (deadli
 		return earlier.(time.Time), true
 	}
 	timer, err := t.inspect(ctx, a.unit)
-	if err != nil || timer.Schedule.Triggered <= m.Ended {
+	if err != nil || !hasTriggered(timer, m.state) {
 		return time.Time{}, false
 	}
 	next, err := a.units.Jobs.NextPeriod(ctx, timerOf(timer), timer.Schedule.LastTrigger)
