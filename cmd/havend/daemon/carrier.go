@@ -28,14 +28,14 @@ func watchCarrier(ctx context.Context, n *node) {
 
 	wasLost := false
 	for {
+		if isLost := view.IsUnplugged(heartbeatAddresses(n)); isLost != wasLost {
+			wasLost = isLost
+			n.inbox.Put(protocol.CarrierChanged{Lost: isLost})
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-		}
-		if isLost := view.IsUnplugged(heartbeatAddresses(n)); isLost != wasLost {
-			wasLost = isLost
-			n.inbox.Put(protocol.CarrierChanged{Lost: isLost})
 		}
 	}
 }
