@@ -71,7 +71,7 @@ const (
 	NoticeDetach       NoticeKind = "detach"        // Group is taken from an offline node, to elect a new primary
 	NoticeArmed        NoticeKind = "armed"         // Node has a watchdog
 	NoticeThawed       NoticeKind = "thawed"        // Node knows that its maintenance has ended
-	NoticeNoDaemon     NoticeKind = "no-daemon"     // the restart of Node's daemon has ended unfinished
+	NoticeNoDaemon     NoticeKind = "no-daemon"     // Node's daemon has not completed its restart
 	NoticeActivate     NoticeKind = "activate"      // a configuration is in force
 	NoticeCanceled     NoticeKind = "canceled"      // the pending configuration Digest cannot become active
 	NoticeRemove       NoticeKind = "remove"        // Node is no longer part of the cluster

@@ -500,7 +500,7 @@ func (a *assessment) assessUnconfirmedHosts(g api.GroupStatus) {
 			Fix:      lines("restore contact with "+node+"; Haven then stops the group there", confirmIfOff(node)),
 		}
 		if g.Owner != "" {
-			p.Cause = node + " has lost contact at a time when it needed no quorum, as while a voter is offline or a daemon restarts; " +
+			p.Cause = node + " has lost contact while a voter was offline or a daemon was restarting, and so was allowed to run without quorum; " +
 				"if it is still up, it keeps running its groups"
 			p.Impact = "the group may be running on both " + node + " and " + g.Owner
 		}

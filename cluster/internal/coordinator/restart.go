@@ -45,7 +45,7 @@ func (c *Coordinator) decideRestart(node string) {
 		return
 	}
 	if cause := c.whyRestartEnds(node); cause != "" {
-		reason := fmt.Sprintf("the restart of havend on %s has ended unfinished: %s", node, cause)
+		reason := fmt.Sprintf("havend on %s has not completed its restart: %s", node, cause)
 		c.proposeOnce(&state.EndRestartRecord{Node: node, Reason: reason})
 	}
 }
