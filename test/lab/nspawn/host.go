@@ -40,9 +40,10 @@ type Host struct {
 	volumes []Volume
 	disks   []*disk
 
-	mu        sync.Mutex
-	cut       []bool     // links whose cable is out
-	container *container // nil: it has never been on
+	mu          sync.Mutex
+	cut         []bool     // links whose cable is out
+	isUnpowered bool       // the power is cut, so a reboot that was under way does not go on
+	container   *container // nil: it has never been on
 }
 
 // container is the state of one boot of a host.
@@ -181,6 +182,14 @@ exec systemd-nspawn "$@"`
 
 // PowerOn boots the host and waits until systemd has finished starting up.
 func (h *Host) PowerOn(ctx context.Context) error {
+	h.mu.Lock()
+	h.isUnpowered = false
+	h.mu.Unlock()
+	return h.start(ctx)
+}
+
+// start boots a host that has power.
+func (h *Host) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, bootTimeout)
 	defer cancel()
 	h.awaitShutdown(ctx)
@@ -229,6 +238,9 @@ func (h *Host) boot() (_ *container, err error) {
 	defer h.mu.Unlock()
 	if h.container != nil && !h.container.hasExited() {
 		return nil, errors.New("it is already on")
+	}
+	if h.isUnpowered {
+		return nil, errors.New("its power is cut")
 	}
 
 	p := &container{
@@ -318,7 +330,7 @@ func (h *Host) supervise(p *container) {
 	p.release(h)
 	close(p.exited)
 	if p.nspawn.ProcessState.ExitCode() == exitReboot {
-		_ = h.PowerOn(context.Background())
+		_ = h.start(context.Background())
 	}
 }
 
@@ -391,6 +403,7 @@ func (p *container) release(h *Host) {
 func (h *Host) PowerCut() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.isUnpowered = true
 	p := h.container
 	if p == nil || p.hasExited() {
 		return nil
