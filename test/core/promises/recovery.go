@@ -120,6 +120,9 @@ func (p *player) overridesIn(s *api.Status) (lines []string) {
 		undo(n.Standby, api.RequestStandby, "online "+n.Name)
 	}
 	for _, g := range s.Groups {
+		if g.Removed { // it is listed until a lost node has confirmed its stop, and takes no commands
+			continue
+		}
 		undo(g.Maintenance, api.RequestMaintenance, "ready "+g.Name)
 		undo(g.Unmanaged, api.RequestUnmanage, "manage "+g.Name)
 		undo(len(g.Bans) > 0, api.RequestBan, "clear "+g.Name)
