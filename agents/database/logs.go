@@ -50,14 +50,13 @@ func (d *database) explain(ctx context.Context, s observation, symptom error) er
 }
 
 // awaitEnd returns how the main process has ended, or "". The daemon often notices the end before systemd does.
-func (d *database) awaitEnd(ctx context.Context) string {
+func (d *database) awaitEnd(ctx context.Context) (ended string) {
 	ctx, cancel := context.WithTimeout(ctx, crashReportTimeout)
 	defer cancel()
-	for {
+	_, _ = process.Await(ctx, crashReportTimeout, func() (bool, error) { // after an error, the end is unknown
 		p, err := d.unit.Processes(ctx)
-		// Without any process, systemd has said all that it knows.
-		if err != nil || p.Ended != "" || p.Any == 0 || process.Pause(ctx, fastPollInterval) != nil {
-			return p.Ended
-		}
-	}
+		ended = p.Ended
+		return p.Ended != "" || p.Any == 0, err // without any process, systemd has said all that it knows
+	})
+	return ended
 }
