@@ -10,9 +10,13 @@ import (
 	"haven/config"
 )
 
-// announceDelays are the pauses before the announcements of an address: at once, after 0.1, 1, 3 and 8 s,
-// and then every minute. Copies that are sent together tend to be lost together.
-var announceDelays = [...]time.Duration{0, 100 * time.Millisecond, 900 * time.Millisecond, 2 * time.Second, 5 * time.Second, time.Minute}
+// announceDelays are the pauses before the announcements of an address: at once, after 0.1, 1, 2, 4, 8, 16, 32 and 64 s,
+// and then every minute. Copies that are sent together tend to be lost together. A router that has missed the
+// announcements for some time thus gets one before that time has passed again.
+var announceDelays = [...]time.Duration{
+	0, 100 * time.Millisecond, 900 * time.Millisecond,
+	time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second, 32 * time.Second, time.Minute,
+}
 
 const lastAnnounceStep = len(announceDelays) - 1
 

@@ -53,17 +53,18 @@ func TestAnnouncementTimes(t *testing.T) {
 		add("ordered", "c", false)
 		add("restored", "d", false)
 		add("stopped", "e", true)
-		<-time.After(2 * time.Second)
+		<-time.After(3 * time.Second)
 		an.forget("stopped")
 		add("started", "a", false) // a monitor
-		<-time.After(98 * time.Second)
+		<-time.After(97 * time.Second)
 		an.restartGroup("c")
 		an.restart("restored")
 		an.restartGroup("e")
 	})
-	anew := []int64{60_000, 100_000, 100_100, 101_000, 103_000, 108_000}
+	anew := []int64{60_000, 100_000, 100_100, 101_000, 102_000, 104_000, 108_000, 116_000}
 	for name, want := range map[string][]int64{
-		"started": {100, 1000, 3000, 8000, 68_000, 128_000}, "found": {60_000, 120_000}, "ordered": anew, "restored": anew, "stopped": {100, 1000},
+		"started": {100, 1000, 2000, 4000, 8000, 16_000, 32_000, 64_000, 124_000},
+		"found":   {60_000, 120_000}, "ordered": anew, "restored": anew, "stopped": {100, 1000, 2000},
 	} {
 		if !slices.Equal(heard[name], want) {
 			t.Errorf("%s: announced at %v ms, want %v", name, heard[name], want)

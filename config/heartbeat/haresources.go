@@ -130,7 +130,7 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 		case isRepeated:
 			rs.note(p, fmt.Sprintf("%s is already in line %d: it is started only once", word, earlier.Line), "")
 		case isRedundantSendArp(word, g.addresses):
-			rs.note(p, word+" is not needed: an address is announced when it is added, again after 0.1, 1, 3 and 8 s, then every minute", "")
+			rs.note(p, word+" is not needed: an address is announced when it is added, again after pauses that grow from 0.1 s, then every minute", "")
 		default:
 			g.addWord(word, p)
 		}

@@ -25,7 +25,7 @@ const harmlessKeywords = `router_id lvs_id unicast_* check_unicast_src vrrp_chec
 var unsupportedKeywords = []struct{ keywords, instead string }{
 	{"vrrp_startup_delay vrrp_delay_after_boot vrrp_down_timer_adverts interface_up_down_delays",
 		"tune failure detection with deadtime and initdead, at the top of haven.toml"},
-	{"*garp_master_refresh", "a virtual IP is announced at once, again after 0.1, 1, 3 and 8 s, then every minute"},
+	{"*garp_master_refresh", "a virtual IP is announced at once, again after pauses that grow from 0.1 s, then every minute"},
 	{"track_src_ip unicast_fault_no_peer", "a group moves only if the interface of a virtual IP loses its link, or a check in needs fails"},
 	{"init_file overwrite", "create the file at boot, for example with tmpfiles.d"},
 	{"full_command param_match", "a check of type process matches the name or path of the executable"},
