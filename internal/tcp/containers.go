@@ -28,27 +28,56 @@ func EachPublished(visit func(Connection) bool) error {
 	if err != nil || len(subnets) == 0 {
 		return err
 	}
+	return eachTranslated(destinationNAT, func(message []byte) bool {
+		c, server, ok := parseTracked(message)
+		return !ok || !isInAny(subnets, server) || visit(c)
+	})
+}
+
+// IsTranslatedForOthers reports whether NAT uses an address for an established connection that EachServed does not list.
+func IsTranslatedForOthers(ip netip.Addr) (found bool, err error) {
+	if trackedConnections() == 0 {
+		return false, nil
+	}
+	subnets, err := containerSubnets()
+	if err != nil {
+		return false, err
+	}
+	visit := func(message []byte) bool {
+		c, server, ok := parseTracked(message)
+		_, repliesTo := parseTuple(trackedEntry(message)[nl.CTA_TUPLE_REPLY])
+		isDestination := c.Local.Addr() == ip && server != ip && !isInAny(subnets, server)
+		isSource := repliesTo.Addr() == ip && c.Remote.Addr() != ip
+		found = found || ok && (isDestination || isSource)
+		return !found
+	}
+	err = errors.Join(eachTranslated(destinationNAT, visit), eachTranslated(sourceNAT, visit))
+	return found, err
+}
+
+func isInAny(subnets []netip.Prefix, ip netip.Addr) bool {
+	return slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Contains(ip) })
+}
+
+// The status bits IPS_SRC_NAT and IPS_DST_NAT.
+const (
+	sourceNAT      = 1 << 4
+	destinationNAT = 1 << 5
+)
+
+// eachTranslated calls visit for at least the entries of the connection tracking with a status bit, until it returns false.
+func eachTranslated(status uint32, visit func(message []byte) bool) error {
 	socket, err := rawnetlink.Open(unix.NETLINK_NETFILTER, netns.None())
 	if err != nil {
 		return err
 	}
 	defer socket.Close()
 
-	const (
-		attributeStatusMask = 26     // CTA_STATUS_MASK; before Linux 5.15 the kernel lists all entries
-		destinationNAT      = 1 << 5 // IPS_DST_NAT
-	)
+	const attributeStatusMask = 26 // CTA_STATUS_MASK; before Linux 5.15 the kernel lists all entries
 	request := trackingRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP, unix.AF_UNSPEC)
-	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(destinationNAT)))
-	request.AddData(nl.NewRtAttr(attributeStatusMask, nl.BEUint32Attr(destinationNAT)))
-	err = socket.Execute(request, func(message []byte) bool {
-		c, server, ok := parseTracked(message)
-		if !ok || !slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Contains(server) }) {
-			return true
-		}
-		return visit(c)
-	})
-	if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) {
+	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(status)))
+	request.AddData(nl.NewRtAttr(attributeStatusMask, nl.BEUint32Attr(status)))
+	if err := socket.Execute(request, visit); err != nil && !errors.Is(err, nl.ErrDumpInterrupted) {
 		return fmt.Errorf("list tracked connections: %w", err)
 	}
 	return nil

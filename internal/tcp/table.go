@@ -10,6 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
+	"time"
+	"unsafe"
 
 	"github.com/vishvananda/netlink/nl"
 	"github.com/vishvananda/netns"
@@ -29,8 +32,24 @@ type Socket struct {
 	Inode     uint64 // as in the links of /proc/PID/fd; 0: no process has the socket
 	Interface int    // index of the interface that the socket is bound to; 0: none
 
+	// HasFinished means that the socket is HalfClosed.
+	HasFinished bool
+	// Output is set only by a Table with WithOutput.
+	Output Output
+
 	family uint8
 	id     socketID
+}
+
+// Cookie tells a socket from all others until the next boot. It is zero for the zero Socket.
+func (s Socket) Cookie() uint64 { return binary.NativeEndian.Uint64(s.id[40:]) }
+
+// Output describes what a socket has sent.
+type Output struct {
+	Acknowledged uint64        // bytes
+	Queued       uint32        // bytes that are unsent or unacknowledged
+	SegmentSize  uint32        // bytes
+	Idle         time.Duration // since data was last sent
 }
 
 // States is a set of TCP states.
@@ -43,6 +62,8 @@ const (
 	Open = Connected | 1<<unix.BPF_TCP_SYN_SENT | 1<<unix.BPF_TCP_SYN_RECV
 	// Listening is the state of a socket that accepts connections. Its local address may be unspecified.
 	Listening States = 1 << unix.BPF_TCP_LISTEN
+	// HalfClosed is the state in which this end has finished, and the peer may still send.
+	HalfClosed States = 1 << unix.BPF_TCP_FIN_WAIT2
 	// Closing are the states in which both ends have closed, and an acknowledgement is outstanding.
 	Closing States = 1<<unix.BPF_TCP_LAST_ACK | 1<<unix.BPF_TCP_CLOSING
 )
@@ -53,6 +74,9 @@ const NFSPort = 2049
 
 // Table is the kernel's table of TCP sockets. No request waits for a reply.
 type Table struct {
+	// WithOutput has Each fill in Socket.Output, which costs time.
+	WithOutput bool
+
 	socket *rawnetlink.Socket
 }
 
@@ -83,12 +107,15 @@ func (t *Table) Each(local []netip.Addr, states States, visit func(Socket) bool)
 	}
 
 	for family, addresses := range byFamily {
-		req := diagRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, family, states, socketID{})
+		req := diagRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, family, states, socketID{}, t.WithOutput)
 		req.AddRawData(localAddressFilter(family, commonPrefix(addresses)))
 		err := t.socket.Execute(req, func(message []byte) bool {
 			s, ok := parseSocket(message)
 			if !ok || !wanted[s.Local.Addr()] {
 				return true
+			}
+			if t.WithOutput {
+				s.Output = parseOutput(message)
 			}
 			return visit(s)
 		})
@@ -102,7 +129,7 @@ func (t *Table) Each(local []netip.Addr, states States, visit func(Socket) bool)
 // Destroy aborts a socket, as ss --kill does, unless it is gone already. The peer gets a reset if this host
 // still has the local address. The error is EOPNOTSUPP without CONFIG_INET_DIAG_DESTROY.
 func (t *Table) Destroy(s Socket) error {
-	err := t.socket.Execute(diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, s.family, Open|Closing, s.id), nil)
+	err := t.socket.Execute(diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, s.family, Open|Closing, s.id, false), nil)
 	if err == nil || errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ESTALE) {
 		return nil
 	}
@@ -128,9 +155,30 @@ func parseSocket(message []byte) (Socket, bool) {
 	}
 	s.Local = end(s.id[4:], s.id[0:])
 	s.Remote = end(s.id[20:], s.id[2:])
+	s.HasFinished = 1<<message[1] == HalfClosed
 	s.Interface = int(binary.NativeEndian.Uint32(s.id[36:]))
 	s.Inode = uint64(binary.NativeEndian.Uint32(message[inodeOffset:]))
 	return s, true
+}
+
+// infoAttribute is INET_DIAG_INFO, which has a struct tcp_info.
+const infoAttribute = 2
+
+// parseOutput returns zero if the struct inet_diag_msg has no infoAttribute.
+func parseOutput(message []byte) Output {
+	const queueOffset, messageSize = 4 + len(socketID{}) + 8, 4 + len(socketID{}) + 20
+	attributes, _ := rawnetlink.Attributes(message[messageSize:])
+	var layout unix.TCPInfo
+	info := attributes[infoAttribute]
+	if uintptr(len(info)) < unsafe.Offsetof(layout.Bytes_received) {
+		return Output{}
+	}
+	return Output{
+		Acknowledged: binary.NativeEndian.Uint64(info[unsafe.Offsetof(layout.Bytes_acked):]),
+		Queued:       binary.NativeEndian.Uint32(message[queueOffset:]),
+		SegmentSize:  binary.NativeEndian.Uint32(info[unsafe.Offsetof(layout.Snd_mss):]),
+		Idle:         time.Duration(binary.NativeEndian.Uint32(info[unsafe.Offsetof(layout.Last_data_sent):])) * time.Millisecond,
+	}
 }
 
 // commonPrefix returns the smallest network with all the addresses, which are of one family.
@@ -145,9 +193,12 @@ func commonPrefix(addresses []netip.Addr) netip.Prefix {
 }
 
 // diagRequest is a request with a struct inet_diag_req_v2.
-func diagRequest(kind, flags int, family uint8, states States, id socketID) *nl.NetlinkRequest {
+func diagRequest(kind, flags int, family uint8, states States, id socketID, withInfo bool) *nl.NetlinkRequest {
 	req := nl.NewNetlinkRequest(kind, flags)
 	body := []byte{family, unix.IPPROTO_TCP, 0, 0}
+	if withInfo {
+		body[2] = 1 << (infoAttribute - 1)
+	}
 	body = binary.NativeEndian.AppendUint32(body, uint32(states))
 	body = append(body, id[:]...)
 	req.AddRawData(body)
@@ -166,4 +217,15 @@ func localAddressFilter(family uint8, p netip.Prefix) []byte {
 	b := binary.NativeEndian.AppendUint16([]byte{sourceCondition, byte(size)}, uint16(size+4))
 	b = append(b, family, byte(p.Bits()), 0, 0, 0xff, 0xff, 0xff, 0xff) // any port
 	return nl.NewRtAttr(requestBytecode, append(b, address...)).Serialize()
+}
+
+// EachServed calls visit for the connections to the addresses that depend on this host: its sockets in the given states,
+// and what EachIPVS and EachPublished find. It may stop once visit returns false. After an error the list is incomplete.
+func (t *Table) EachServed(addresses []netip.Addr, states States, visit func(Connection) bool) error {
+	visitForwarded := func(c Connection) bool { return !slices.Contains(addresses, c.Local.Addr()) || visit(c) }
+	return errors.Join(
+		t.Each(addresses, states, func(s Socket) bool { return visit(s.Connection) }),
+		EachIPVS(visitForwarded),
+		EachPublished(visitForwarded),
+	)
 }

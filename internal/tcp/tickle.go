@@ -51,22 +51,60 @@ func Tickle(connections []Connection, variant int) error {
 // tickleOnLink is Tickle with the index of the interface, which only a link-local address needs.
 func tickleOnLink(connections []Connection, variant, index int) error {
 	local := connections[0].Local.Addr()
-	family := unix.AF_INET6
+	sender, err := openSender(local, index, false)
+	if err != nil {
+		return err
+	}
+	defer sender.Close()
+	for _, c := range connections {
+		sender.Tickle(c, variant)
+	}
+	return nil
+}
+
+// Sender sends segments from one address, past the kernel's own sockets. It never blocks, and ignores peers that cannot be
+// reached.
+type Sender struct {
+	fd    int
+	index int
+}
+
+// OpenSender returns a Sender for an address that this host need not have. It needs CAP_NET_RAW.
+func OpenSender(local netip.Addr) (*Sender, error) { return openSender(local, 0, true) }
+
+func openSender(local netip.Addr, index int, mayBeForeign bool) (*Sender, error) {
+	family, level, transparent := unix.AF_INET6, unix.SOL_IPV6, unix.IPV6_TRANSPARENT
 	if local.Is4() {
-		family = unix.AF_INET
+		family, level, transparent = unix.AF_INET, unix.SOL_IP, unix.IP_TRANSPARENT
 	}
 	fd, err := unix.Socket(family, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.IPPROTO_TCP)
 	if err != nil {
-		return fmt.Errorf("open a raw socket: %w", err)
+		return nil, fmt.Errorf("open a raw socket: %w", err)
 	}
-	defer unix.Close(fd)
-	if err := unix.Bind(fd, socketAddress(local, index)); err != nil {
-		return fmt.Errorf("bind a raw socket to %s: %w", local, err)
+	if mayBeForeign {
+		err = unix.SetsockoptInt(fd, level, transparent, 1)
 	}
-	for _, c := range connections {
-		_ = unix.Sendto(fd, c.tickleSegment(variant), 0, socketAddress(c.Remote.Addr(), index))
+	if err == nil {
+		err = unix.Bind(fd, socketAddress(local, index))
 	}
-	return nil
+	if err != nil {
+		unix.Close(fd)
+		return nil, fmt.Errorf("bind a raw socket to %s: %w", local, err)
+	}
+	return &Sender{fd: fd, index: index}, nil
+}
+
+// Close releases the socket.
+func (s *Sender) Close() { unix.Close(s.fd) }
+
+// Tickle sends one tickle ACK; see the function Tickle.
+func (s *Sender) Tickle(c Connection, variant int) {
+	s.Send(c, uint32(variant%2)<<31, uint32(variant/2%2)<<31, nil)
+}
+
+// Send sends a segment to the remote end. data must have an even length.
+func (s *Sender) Send(c Connection, sequence, acknowledgement uint32, data []byte) {
+	_ = unix.Sendto(s.fd, c.segment(sequence, acknowledgement, data), 0, socketAddress(c.Remote.Addr(), s.index))
 }
 
 func socketAddress(a netip.Addr, index int) unix.Sockaddr {
@@ -76,23 +114,21 @@ func socketAddress(a netip.Addr, index int) unix.Sockaddr {
 	return &unix.SockaddrInet6{Addr: a.As16(), ZoneId: uint32(index)}
 }
 
-// tickleSegment returns the TCP header of a tickle ACK.
-func (c Connection) tickleSegment(variant int) []byte {
-	const (
-		headerSize = 20
-		flagACK    = 0x10
-		window     = 1024
-	)
-	header := make([]byte, headerSize)
+// segment returns a TCP segment with the flag ACK.
+func (c Connection) segment(sequence, acknowledgement uint32, data []byte) []byte {
+	const window = 1024
+	header := make([]byte, minHeaderSize)
 	binary.BigEndian.PutUint16(header[0:], c.Local.Port())
 	binary.BigEndian.PutUint16(header[2:], c.Remote.Port())
-	binary.BigEndian.PutUint32(header[4:], uint32(variant%2)<<31)
-	binary.BigEndian.PutUint32(header[8:], uint32(variant/2%2)<<31)
-	header[12] = headerSize / 4 << 4
+	binary.BigEndian.PutUint32(header[4:], sequence)
+	binary.BigEndian.PutUint32(header[8:], acknowledgement)
+	header[12] = minHeaderSize / 4 << 4
 	header[13] = flagACK
 	binary.BigEndian.PutUint16(header[14:], window)
+	segment := append(header, data...)
 	// The pseudo-headers of IPv4 and IPv6 differ only in order and padding, which do not affect the sum.
-	covered := slices.Concat(c.Local.Addr().AsSlice(), c.Remote.Addr().AsSlice(), []byte{0, unix.IPPROTO_TCP, 0, headerSize}, header)
-	binary.BigEndian.PutUint16(header[16:], network.Checksum(covered))
-	return header
+	length := binary.BigEndian.AppendUint16([]byte{0, unix.IPPROTO_TCP}, uint16(len(segment)))
+	covered := slices.Concat(c.Local.Addr().AsSlice(), c.Remote.Addr().AsSlice(), length, segment)
+	binary.BigEndian.PutUint16(segment[16:], network.Checksum(covered))
+	return segment
 }

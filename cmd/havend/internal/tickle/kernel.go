@@ -1,9 +1,7 @@
 package tickle
 
 import (
-	"errors"
 	"net/netip"
-	"slices"
 
 	"haven/internal/network"
 	"haven/internal/tcp"
@@ -35,12 +33,7 @@ func (l *linux) each(addresses []netip.Addr, visit func(tcp.Connection) bool) (e
 			return err
 		}
 	}
-	visitForwarded := func(c tcp.Connection) bool { return !slices.Contains(addresses, c.Local.Addr()) || visit(c) }
-	return errors.Join(
-		l.table.Each(addresses, tcp.Connected|tcp.Closing, func(s tcp.Socket) bool { return visit(s.Connection) }),
-		tcp.EachIPVS(visitForwarded),
-		tcp.EachPublished(visitForwarded),
-	)
+	return l.table.EachServed(addresses, tcp.Connected|tcp.Closing, visit)
 }
 
 func (*linux) has(address netip.Addr) bool {
