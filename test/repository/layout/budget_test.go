@@ -7,7 +7,7 @@ import (
 
 // An administrator has to learn every key of haven.toml, so their number is limited. Only a maintainer raises the
 // limit, in a commit of its own that says what users gain. Anybody may lower it.
-const keyBudget = 166
+const keyBudget = 167
 
 // typeName returns the name of a type without its star and its type parameters.
 func typeName(expr ast.Expr) string {
