@@ -7,7 +7,7 @@
 //
 // The agent runs nfsd and its helper daemons itself (server.go, daemons.go), in place of the distribution's units
 // (host.go). Threads, versions and the helpers' ports still come from nfs.conf(5). Once the virtual IP is up, the agent
-// tells the clients of the restart (clients.go). grace.go keeps their wait short.
+// tells the clients of the restart (clients.go). grace.go and idle_clients.go keep their wait short.
 package nfs
 
 import (
@@ -19,9 +19,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"haven/agents"
+	"haven/agents/nfs/internal/wake"
 	"haven/config"
 	"haven/internal/blocking"
 	"haven/internal/diag"
@@ -36,6 +38,10 @@ type Agent struct {
 	root string // prepended to the system's paths; tests change it
 
 	volume blocking.Gate // see withVolume
+
+	sleepers    sleepers
+	recorder    wake.Recorder
+	startedHere atomic.Uint64 // server.Since of the newest start by this daemon
 }
 
 var (
@@ -66,7 +72,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 				Doc: "third argument: further options of exports(5), separated by commas"},
 			{Name: leaseParam, Default: "90s",
 				Doc: "the NFS 4 lease time, set in [resources.nfs]; it limits how long an unreachable client keeps its locks, " +
-					"and how long an idle client can delay the others after a failover"},
+					"and how long it can delay the others after a failover"},
 		},
 		Replaces:  []string{"nfs", "nfsserver", "exportfs"},
 		Provides:  config.ProvidesNothing,

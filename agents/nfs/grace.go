@@ -14,12 +14,11 @@ import (
 )
 
 // A new server begins with a grace period, in which nobody gets a new open or lock. The grace period ends early when
-// all clients that nfsdcld has recorded are back. An idle client comes back only to renew its lease, and NFS 4.1 has no
-// way to call the client.
+// all clients that nfsdcld has recorded are back. An idle client would come back only to renew its lease, so the new
+// owner calls it (idle_clients.go).
 //
-// So a stop removes the records of the clients that have no state. After a power cut the records remain. Nothing can
-// replace that step: while the server is reachable, a client may lock a file just after any check of its state, and
-// then stay silent. Only the client itself can come back sooner, by using its mount.
+// A stop also removes the records of the clients that have nothing to lose. After a power cut the records remain, because
+// a client may lock a file just after any check of its state for as long as the server is reachable.
 
 const (
 	leaseParam = "lease_time"
@@ -91,7 +90,7 @@ func (a *Agent) Recovery() string {
 	return ""
 }
 
-// expireIdleClients spares the next server the wait for the clients that have no state, if that is safe.
+// expireIdleClients spares the next server the wait for the clients that have nothing to lose, if that is safe.
 func (s server) expireIdleClients(ctx context.Context, k kernel) error {
 	// In a grace period, a client without state may have yet to reclaim. Without nfsdcld, each removal would wait 30 s.
 	if k.nfsdInGrace() || s.Daemons[clientTracker].Exited() {
@@ -106,7 +105,7 @@ func (s server) expireIdleClients(ctx context.Context, k kernel) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, expiryBudget)
 	defer cancel()
-	return k.expireStateless(ctx)
+	return k.expireClients(ctx)
 }
 
 // isReachable reports whether clients may still reach the server: the server has no virtual IP, a virtual IP is up, or

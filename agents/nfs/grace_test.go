@@ -75,20 +75,33 @@ func TestGraceCoversThePreviousLease(t *testing.T) {
 	}
 }
 
-func TestOnlyClientsWithoutStateAreExpired(t *testing.T) {
-	a := newAgent(t)
-	states := map[string]string{"idle": "", "open": "- 0x01: { type: open }\n", "delegation": "- 0x02: { type: deleg }\n"}
-	for client, text := range states {
-		write(t, a.path(clientsDir, client, "states"), text)
-	}
-	clients := []string{"idle", "open", "delegation", "unreadable"}
-	for _, client := range clients {
-		write(t, a.path(clientsDir, client, "ctl"), "")
-	}
-	must(t, a.kernel().expireStateless(t.Context()))
-	for _, client := range clients {
-		if got := a.kernel().read(filepath.Join(clientsDir, client, "ctl")); (got == "expire") != (client == "idle") {
-			t.Errorf("%s got %q", client, got)
+func TestOnlyClientsWithNothingToLoseAreExpired(t *testing.T) {
+	const open = `- 0x0100000076: { type: open, access: rw, deny: --, superblock: "fe:20:13", filename: "x" }` + "\n"
+	type client struct{ minor, states string }
+	for name, test := range map[string]struct {
+		other         client
+		isReaderFreed bool
+	}{
+		"another reader": {client{"1", open}, true},
+		"a lock":         {client{"2", open + "- 0x02: { type: lock, filename: \"type: open, access: rw, deny: --,\" }\n"}, false},
+		"a delegation":   {client{"2", "- 0x02: { type: deleg, access: r }\n"}, false},
+		"a share mode":   {client{"2", strings.Replace(open, "deny: --", "deny: -w", 1)}, false},
+		"NFS 4.0":        {client{"0", open}, false},
+		"unreadable":     {client{}, false},
+	} {
+		a := newAgent(t)
+		for id, c := range map[string]client{"idle": {"0", ""}, "reader": {"2", open}, "other": test.other} {
+			write(t, a.path(clientsDir, id, "ctl"), "")
+			if c.minor != "" {
+				write(t, a.path(clientsDir, id, "states"), c.states)
+				write(t, a.path(clientsDir, id, "info"), "status: confirmed\nname: \"Linux NFSv4."+c.minor+" c1\"\n")
+			}
+		}
+		must(t, a.kernel().expireClients(t.Context()))
+		for id, want := range map[string]bool{"idle": true, "reader": test.isReaderFreed, "other": test.isReaderFreed} {
+			if got := a.kernel().read(filepath.Join(clientsDir, id, "ctl")); (got == "expire") != want {
+				t.Errorf("beside %s, the client %s got %q", name, id, got)
+			}
 		}
 	}
 }

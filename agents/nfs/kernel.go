@@ -1,11 +1,12 @@
 package nfs
 
 import (
+	"bufio"
 	"context"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -69,35 +70,72 @@ func (k kernel) allowDelegations(allowed bool) error {
 	return os.WriteFile(filepath.Join(k.root, leasesFile), []byte(value), 0)
 }
 
-// expireStateless removes the NFS 4 clients that have nothing to reclaim, from the kernel and from nfsdcld. A
-// delegation counts as state, because it lets a client open and lock without telling the server. No client may be able
-// to reach the server: a client would lose a lock acquired between the check and the removal.
-func (k kernel) expireStateless(ctx context.Context) error {
+// clientState says what an NFS 4 client would lose if the next server did not know it.
+type clientState int
+
+const (
+	holdsNothing clientState = iota
+	// holdsOnlyOpens means that the client reopens its files by their handles, which needs NFS 4.1 and no grace period.
+	holdsOnlyOpens
+	// holdsMore is also the state in doubt. A delegation lets a client open and lock without telling the server.
+	holdsMore
+)
+
+// expireClients removes the NFS 4 clients that have nothing to reclaim, from the kernel and from nfsdcld. If no client
+// holds more than open files, it removes all, so that the next server has no grace period. No client may be able to reach
+// the server: a client would lose a lock acquired between the check and the removal.
+func (k kernel) expireClients(ctx context.Context) error {
 	clients, err := filepath.Glob(filepath.Join(k.root, clientsDir, "*"))
 	if err != nil {
 		return err
 	}
+	var states []clientState
 	for _, client := range clients {
+		states = append(states, stateOfClient(client))
+	}
+	needsGrace := slices.Contains(states, holdsMore)
+	for i, client := range clients {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if isEmpty(filepath.Join(client, "states")) {
+		if states[i] == holdsNothing || !needsGrace {
 			err = errors.Join(err, os.WriteFile(filepath.Join(client, "ctl"), []byte("expire\n"), 0))
 		}
 	}
 	return err
 }
 
-// isEmpty reports whether a file is known to have no content. The kernel's files report no size.
-func isEmpty(path string) bool {
-	file, err := os.Open(path)
+// sharedOpen matches the line of an open file that denies nothing to other clients. The file's name comes later in the line.
+var sharedOpen = regexp.MustCompile(`^- 0x[0-9a-f]+: \{ type: open, access: [rw-]{2}, deny: --,`)
+
+// stateOfClient reads a client's directory in clientsDir.
+func stateOfClient(dir string) clientState {
+	file, err := os.Open(filepath.Join(dir, "states"))
 	if err != nil {
-		return false
+		return holdsMore
 	}
 	defer file.Close()
-	_, err = file.Read(make([]byte, 1))
-	return errors.Is(err, io.EOF)
+	state := holdsNothing
+	lines := bufio.NewScanner(file)
+	for lines.Scan() {
+		if !sharedOpen.Match(lines.Bytes()) {
+			return holdsMore
+		}
+		state = holdsOnlyOpens
+	}
+	if lines.Err() != nil || state == holdsOnlyOpens && !reopensByHandle(dir) {
+		return holdsMore
+	}
+	return state
 }
+
+// reopensByHandle reports whether a client is known to be Linux with NFS 4.1 or later, which says so in its name.
+func reopensByHandle(dir string) bool {
+	info, _ := os.ReadFile(filepath.Join(dir, "info"))
+	return linuxWithSessions.Match(info)
+}
+
+var linuxWithSessions = regexp.MustCompile(`(?m)^name: "Linux NFSv4\.[1-9]`)
 
 // unloadedModules returns the modules that the server needs and cannot use yet.
 func (k kernel) unloadedModules() []string {

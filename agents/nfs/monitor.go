@@ -127,6 +127,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	defer cancel()
 
 	work.Go(func() { a.recoverClients(ctx, c.Log.With("group", c.Group), s) })
+	work.Go(func() { a.trackIdleClients(ctx, c.Log.With("group", c.Group), s) })
 	exited := make(chan error, len(s.Daemons))
 	for _, id := range s.Daemons {
 		work.Go(func() { exited <- id.Wait(ctx) })

@@ -71,6 +71,9 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	var restart restartState
 	err = a.withVolume(ctx, func() (err error) {
 		restart, err = a.openState(ctx, c, image, lease)
+		if err == nil {
+			a.sleepers.set(a.state().idleClients())
+		}
 		return err
 	})
 	if err != nil {
@@ -78,6 +81,8 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	}
 	s.Image = image
 	s.Restart = restart
+	a.recorder.Forget()
+	a.startedHere.Store(s.Since)
 
 	// Exports come before nfsd, which would answer "stale file handle" without the exports. One faulty export or client
 	// must not take the others down; the monitor reports the fault.
@@ -172,9 +177,11 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, s server) error {
 	}
 	if s.Daemons != nil {
 		optional("save the list of clients", a.withVolume(ctx, a.updateClients))
+		optional("record the idle clients", a.saveIdleClients(ctx, s, new([]byte)))
 		optional("expire the idle clients", a.withVolume(ctx, func() error { return s.expireIdleClients(ctx, a.kernel()) }))
 	}
 
+	a.sleepers.set(nil)
 	if err := a.stopNFSD(ctx, s); err != nil {
 		return err
 	}

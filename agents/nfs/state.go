@@ -29,6 +29,7 @@ const (
 	nameFile        = "name"   // the server's identity
 	leaseFile       = "lease"  // see beginGrace
 	clientsFile     = "clients.json"
+	idleClientsFile = "idle-clients.json" // see package wake
 	trackerDir      = "nfsdcld"
 	statdDir        = "statd"
 	stateNumberFile = "statd/state" // changes with each restart; see sm-notify(8)
