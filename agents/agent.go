@@ -123,6 +123,9 @@ type Call struct {
 	// Restart is true if a Start on this node is expected right after this Stop, so an address
 	// keeps its connections.
 	Restart bool
+	// Drain is how long the connections of an address may stay on its former owner. It is set for the Stop and the Start
+	// of a planned move, and otherwise zero.
+	Drain time.Duration
 	// Urgent is true for a Stop that recovery from a fault waits for. The resource may hang.
 	Urgent bool
 	// SparesJob is true for a Stop after the loss of the group. A timer then leaves its running job alone until the next

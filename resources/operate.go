@@ -36,8 +36,8 @@ func (m *Manager) operate(
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
 		Uncontested: op.Uncontested, Grant: op.Grant, Origin: op.Origin, Restart: op.Restart, Urgent: op.Urgent,
-		SparesJob: op.SparesJob,
-		Purpose:   purposeOf(op), MayRestart: op.MayRestart, Cleaned: op.Cleaned,
+		SparesJob: op.SparesJob, Drain: op.Drain,
+		Purpose: purposeOf(op), MayRestart: op.MayRestart, Cleaned: op.Cleaned,
 		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
 		AcceptsLoss: op.AcceptsLoss, MayUsePeer: op.MayUsePeer, Permit: m.permitOf(op.Resource),
 		Progress: func(text string) { m.options.Deliver(protocol.Progressed{ID: op.ID, Text: text}) },

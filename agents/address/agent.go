@@ -17,13 +17,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/netip"
 	"slices"
 	"time"
 
 	"haven/agents"
 	"haven/agents/internal/realserver"
 	"haven/config"
+	"haven/internal/forwarding"
 	"haven/internal/network"
+	"haven/internal/process"
 	"haven/problem"
 )
 
@@ -32,6 +36,13 @@ type Agent struct {
 	// Loopback keeps stopped lvs_support addresses on lo. Nil disables lvs_support. Set it
 	// before the first call.
 	Loopback *realserver.Host
+	// Forwarder keeps the connections of addresses that move. Set its callbacks before the first call.
+	Forwarder forwarding.Forwarder
+	// BeforeAdding, if not nil, is called when nothing speaks against a start, and the kernel does not accept the address's
+	// packets yet. announce draws those packets to this node. Set it before the first call.
+	BeforeAdding func(ctx context.Context, log *slog.Logger, ip netip.Addr, announce func())
+	// BeforeRemoving, if not nil, is called before the address goes in a stop that is not urgent. It must be quick.
+	BeforeRemoving func(log *slog.Logger, ip netip.Addr)
 
 	definitions definitions
 	armBuffers  armBuffers
@@ -149,6 +160,9 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			}
 		}
 	}
+	if len(ours) == 0 {
+		a.beforeAdding(ctx, k, c, x)
+	}
 	if ctx.Err() != nil {
 		return agents.Fail("start address %s: %w", s, context.Cause(ctx))
 	}
@@ -160,7 +174,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return k.startFailed(x, fmt.Errorf("renew the lifetime: %w", renewErr))
 		}
 	}
-	if _, err := k.ensure(x, c.Lifetime); err != nil {
+	if err := a.takeOver(k, c, x); err != nil {
 		return k.startFailed(x, err)
 	}
 
@@ -171,6 +185,20 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		r.Reason = "not announced: " + err.Error()
 	}
 	return a.removeFromLoopback(c, s, r)
+}
+
+// beforeAdding gives BeforeAdding at most half of the start's time.
+func (a *Agent) beforeAdding(ctx context.Context, k kernel, c *agents.Call, x *address) {
+	if a.BeforeAdding == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
+	defer cancel()
+	a.BeforeAdding(ctx, c.Log, x.Addr, func() {
+		if p, err := k.place(x); err == nil {
+			_ = a.neighbours.announce(p.link, x.Addr) // the start repeats that, and reports an error
+		}
+	})
 }
 
 // findDuplicate runs the same duplicate address detection as a start.
@@ -218,7 +246,7 @@ func (k kernel) isOnOtherInterface(x network.Address) bool {
 	return slices.ContainsFunc(k.Find(x.IP), func(y network.Address) bool { return y.Index != x.Index })
 }
 
-// Stop resets the connections to the address, and removes exactly that address.
+// Stop removes exactly that address. Its connections are reset, at once or after Call.Drain.
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	x, err := a.definitions.parse(&c.Resource)
 	if err != nil {
@@ -231,11 +259,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	}
 
 	ours, others := k.find(x)
-	if len(ours) == 1 && !k.isOnOtherInterface(ours[0]) {
-		x.update(func(m *addressState) { m.hasLocalRoute = false })
-		a.resetConnections(c, s, ours[0].Index)
-	}
-	if err := k.withdraw(x, ours); err != nil {
+	if err := a.giveUp(k, c, x, ours); err != nil {
 		return agents.Fail("stop address %s: %w", s, err)
 	}
 	if len(others) > 0 {

@@ -25,6 +25,7 @@ import (
 	"haven/agents/script"
 	"haven/agents/systemd"
 	"haven/config"
+	"haven/internal/forwarding"
 	"haven/internal/process"
 )
 
@@ -56,6 +57,7 @@ type Options struct {
 type Set struct {
 	Registry  *agents.Registry
 	Databases *database.Agent
+	Forwarder *forwarding.Forwarder
 	// RisksChanged receives a value when an agent has noticed that Registry.FailoverRisks would now have another result.
 	RisksChanged chan struct{}
 
@@ -86,6 +88,9 @@ func NewSet(o Options) *Set {
 	loopback := &realserver.Host{Dir: filepath.Join(o.Dir, "realserver")}
 	addresses := address.New()
 	addresses.Loopback = loopback
+	nfsServer := nfs.New(filepath.Join(o.Dir, "nfs"))
+	addresses.BeforeAdding = nfsServer.WakeClients
+	addresses.BeforeRemoving = nfsServer.LeaveClients
 	mounts := filesystem.New()
 	mounts.Dir = filepath.Join(o.Dir, "filesystem")
 	routes, source := route.New()
@@ -94,6 +99,7 @@ func NewSet(o Options) *Set {
 		RisksChanged: make(chan struct{}, 1),
 		Databases:    o.newDatabaseAgent(units),
 		units:        units,
+		Forwarder:    &addresses.Forwarder,
 		ldirectord:   ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
 	}
 	s.natives = []agents.Agent{
@@ -108,7 +114,7 @@ func NewSet(o Options) *Set {
 		&s.sync,
 		&mailto.Agent{Dir: filepath.Join(o.Dir, "mailto")},
 		&s.ldirectord,
-		nfs.New(filepath.Join(o.Dir, "nfs")),
+		nfsServer,
 		&realserveragent.Agent{Host: loopback},
 		&reservation.Agent{Dir: filepath.Join(o.Dir, "reservation"), Node: o.Node, Programs: o.Programs},
 		routes,

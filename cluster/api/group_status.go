@@ -123,6 +123,8 @@ type GroupStatus struct {
 	// WaitsForData is true if the group runs, but all its reads and writes wait, because the owner can reach no complete
 	// copy of the data. It is absent without contact with a coordinator.
 	WaitsForData bool `json:"waits_for_data,omitempty"`
+	// Forwarding is present while the owner forwards the connections that have stayed on a former owner.
+	Forwarding Forwarding `json:"forwarding,omitzero"`
 	// Permanent means that the group's addresses stay on the owner even if the owner's daemon stops.
 	Permanent bool  `json:"permanent,omitempty"`
 	Bans      []Ban `json:"bans,omitempty"`

@@ -40,6 +40,9 @@ type Operation struct {
 	// Restart means that an address is expected to start on this node again after this Stop, so it
 	// keeps its connections.
 	Restart bool `json:"restart,omitempty"`
+	// Drain is how long the connections of an address may stay on its former owner, while the new owner forwards their
+	// packets. It is set for the Stop and the Start of a planned move.
+	Drain time.Duration `json:"drain,omitempty"`
 	// Urgent means that recovery from a fault waits for this Stop. A systemd unit then gets its own stop timeout only for
 	// as long as the unit is doing work.
 	Urgent bool `json:"urgent,omitempty"`

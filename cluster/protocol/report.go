@@ -90,6 +90,10 @@ type GroupReport struct {
 	SelfFencingConfig uint64      `json:"sc,omitempty"`
 	// Database is nil unless the group has a replicated database.
 	Database *DatabaseReport `json:"db,omitempty"`
+	// Draining names the addresses whose connections this node keeps after their stop.
+	Draining []string `json:"dr,omitempty"`
+	// Forwarding comes from the newest Forwarded event.
+	Forwarding api.Forwarding `json:"fw,omitzero"`
 	// Permanent means that the group's addresses outlive this node's daemon.
 	Permanent bool                 `json:"m,omitempty"`
 	Resources []api.ResourceStatus `json:"r,omitempty"`
@@ -140,7 +144,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures), !slices.Equal(x.StrayStorage, y.StrayStorage):
 		return false
-	case x.Upgrading != y.Upgrading:
+	case x.Upgrading != y.Upgrading, x.Forwarding != y.Forwarding, !slices.Equal(x.Draining, y.Draining):
 		return false
 	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence, x.Start != y.Start, x.ProbedFor != y.ProbedFor:
 		return false

@@ -211,6 +211,7 @@ func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings proble
 				v.validateRequirement(g)
 			}
 		}
+		v.validateDrain(g)
 		if storage >= 0 {
 			v.validateStorage(g, &g.Resources[storage])
 		}

@@ -87,9 +87,30 @@ var groupKeys = section[config.Group]{
 	// table.reads turns this shorthand into the keys above.
 	custom[config.Group]{name: "reads", format: func(*config.Group) string { return "" }},
 	valueKey("split_brain", func(g *config.Group) *bool { return &g.SplitBrain }, table.accepted, formatAccepted),
+	drainTimeoutKey(),
 	boolKey("shared_data", func(g *config.Group) *bool { return &g.SharedData }),
 	valueKey("hooks", func(g *config.Group) *config.GroupHooks { return &g.Hooks }, table.groupHooks, formatGroupHooks).
 		comparedBy(diffGroupHooks),
+}
+
+// drainTimeoutKey is a group's drain_timeout, whose default depends on the group's services.
+func drainTimeoutKey() field[config.Group, *time.Duration] {
+	limits := durationKey[config.Group]("drain_timeout", nil, 0, config.MaxDrainTimeout)
+	read := func(t table, key string) *time.Duration { return new(t.durationOrZero(key, 0)) }
+	format := func(d *time.Duration) string {
+		if d == nil {
+			return ""
+		}
+		return quoteDuration(*d)
+	}
+	f := valueKey(limits.name, func(g *config.Group) **time.Duration { return &g.DrainTimeout }, read, format)
+	f.invalid = func(d *time.Duration) (problem, fix string) {
+		if d == nil {
+			return "", ""
+		}
+		return limits.invalid(*d)
+	}
+	return f
 }
 
 // filesKey is a group's files.

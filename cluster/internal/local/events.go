@@ -36,6 +36,10 @@ func (ln *Node) Handle(ev protocol.Event) {
 		ln.handleLifetimeSet(ev)
 	case protocol.Unclaimed:
 		ln.claims.handleUnclaimed(ev)
+	case protocol.Draining:
+		ln.handleDraining(ev)
+	case protocol.Forwarded:
+		ln.handleForwarded(ev)
 	case protocol.CarrierChanged:
 		ln.handleCarrier(ev)
 	case protocol.FenceResult:

@@ -2,6 +2,7 @@ package local
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 
 	"haven/cluster/api"
@@ -49,6 +50,8 @@ type Node struct {
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on
 	inspections      map[string]protocol.Inspected // the newest inspection, by group
+	draining         map[netip.Addr]bool           // see protocol.Draining
+	forwarding       map[string]api.Forwarding     // by group
 	evidence         map[string]api.Evidence       // the newest evidence, by group
 	checks           []protocol.CheckReport        // the newest result of each check, in the order of first arrival
 	reportedChecks   []protocol.CheckReport        // the checks in the newest report
@@ -92,6 +95,8 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		roles:             map[string]protocol.HookRole{},
 		batches:           map[uint64]*batch{},
 		inspections:       map[string]protocol.Inspected{},
+		draining:          map[netip.Addr]bool{},
+		forwarding:        map[string]api.Forwarding{},
 		evidence:          map[string]api.Evidence{},
 		copies:            map[string]copySample{},
 		connections:       map[string]replication.Connection{},

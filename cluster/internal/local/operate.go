@@ -475,6 +475,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			op.Urgent = urgent
 			op.SparesJob = ln.hasLostGroup(lg)
 			op.Moves = !restarts[lr.def.Name] && !staysStopped && ln.shouldRunSomewhere(lg, lr)
+			op.Drain = ln.drainAfterStop(lg, op)
 		}
 		if a != api.Stop {
 			// A stop keeps the soft failure, or the group would return to an interface that is still down.
@@ -498,6 +499,7 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	g := ln.loggedGroup(lg)
 	// Only the first start under a grant is uncontested. Later, another machine may have the address.
 	op.Uncontested = g.WasHandedOver() && lr.grant != g.Index
+	op.Drain = ln.drainBeforeStart(g, op)
 	lr.grant = g.Index
 	if lr.def.SelfFencing && lr.def.Replicated && lg.predecessor.mayHoldStorage(g, ln.Now) {
 		lr.on(earlyStartBegan)

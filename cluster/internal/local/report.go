@@ -106,6 +106,8 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	rep.SelfFencing = lg.selfFencing.finding
 	rep.SelfFencingConfig = lg.selfFencing.revision.Config
 	rep.Upgrading = slices.ContainsFunc(lg.resources, (*localResource).isUpgrading)
+	rep.Draining = ln.drainingResources(lg)
+	rep.Forwarding = ln.forwarding[lg.name]
 	rep.NoLink = lg.link.unusable
 	rep.Disk = lg.disk.DiskReport
 	rep.Database = ln.reportDatabase(lg)

@@ -45,6 +45,8 @@ type Group struct {
 	// UnfencedOwner is the node that the newest grant has displaced, without proof that the node has stopped the group.
 	// The field stays set after the phase Displacing, because the watchdog may still have to reset that node.
 	UnfencedOwner string `json:"unfenced_owner,omitempty"`
+	// Draining names the addresses whose connections were still on other nodes at the newest grant.
+	Draining []string `json:"draining,omitempty"`
 	// Adoption is closed from the first grant on.
 	Adoption Adoption `json:"adoption,omitzero"`
 	// Inherited lists the nodes that have not rebooted since a group with hooks was adopted, or got a new name. Such a

@@ -194,6 +194,7 @@ func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 		}
 	}
 	g.Permanent = reports[g.Owner].Permanent
+	g.Forwarding = reports[g.Owner].Forwarding
 	g.Pinned = reports[g.Owner].CopyState.Sole
 }
 

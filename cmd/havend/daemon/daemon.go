@@ -17,6 +17,7 @@ import (
 	"haven/cmd/havend/internal/configurator"
 	"haven/cmd/havend/internal/eventloop"
 	"haven/cmd/havend/internal/realtime"
+	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
 	"haven/internal/version"
 )
@@ -26,7 +27,7 @@ const lastNoticesTimeout = 2 * time.Second
 
 // Run runs the daemon until it has left the cluster after SIGTERM or SIGINT, or a fatal error occurs. SIGHUP reloads the
 // configuration. A restart is useless after a startup.PermanentError or problem.List.
-func Run(settings *startup.Settings, log *slog.Logger) error {
+func Run(settings *startup.Settings, log *slog.Logger) (err error) {
 	running, fail := context.WithCancelCause(context.Background())
 	defer fail(nil)
 
@@ -51,7 +52,12 @@ func Run(settings *startup.Settings, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	defer stop()
+	defer func() {
+		stop()
+		if err == nil { // systemd stops the services next
+			awaitConnections(self, executors.agents.Forwarder, func() { sdnotify.Stopping(exitTimeout) })
+		}
+	}()
 
 	services.keys.SaveForRestart(self.keys.Keys())
 	if opened.state.File == nil {
@@ -60,7 +66,7 @@ func Run(settings *startup.Settings, log *slog.Logger) error {
 	go services.machine.logKeyProblems()
 	self.log.Info("havend is up", "version", version.Number(), "node", self.name, "cluster", self.startConfig.Name, "boot", self.boot)
 	go notifyReady(running, self)
-	go handleSignals(running, signals, self, services.configurator.ReloadOnSignal)
+	go handleSignals(running, signals, self, executors.agents.Forwarder, services.configurator.ReloadOnSignal)
 
 	err = runLoop(running, self, opened.loop, executors, services.admission.WakeLeave)
 	if errors.As(err, new(startup.PermanentError)) {

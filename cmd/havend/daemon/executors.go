@@ -116,6 +116,7 @@ func (x *executors) addResources(reporter *reporting.Reporter, lease clock.Insta
 	x.hooks = resources.NewHookQueue(x.manager)
 	attachDatabases(n, x.agents.Databases, x.peers, x.links)
 	attachJobs(n, x.agents)
+	attachForwarder(n, x.agents.Forwarder)
 	if !lease.IsZero() {
 		// Keep the previous daemon's addresses alive until its lease expires.
 		x.manager.SetNodeLease(lease)

@@ -16,6 +16,7 @@ import (
 	"haven/cmd/havend/internal/renewal"
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
+	"haven/internal/forwarding"
 )
 
 // ownService is the unit of a node's daemon.
@@ -29,8 +30,8 @@ const rejoinTimeout = 15 * time.Second
 
 // stopOrRestart ends the daemon after a signal. systemd sends the same signal for a stop and a restart, but only a stop
 // may hand the groups over. SIGINT always means a stop.
-func stopOrRestart(n *node, sig os.Signal) {
-	if sig == syscall.SIGTERM && !n.witness && prepareRestart(n) {
+func stopOrRestart(n *node, f *forwarding.Forwarder, sig os.Signal) {
+	if sig == syscall.SIGTERM && !n.witness && prepareRestart(n, f) {
 		n.inbox.Put(protocol.Restart{})
 	} else {
 		n.inbox.Put(protocol.Leave{})
@@ -39,7 +40,7 @@ func stopOrRestart(n *node, sig os.Signal) {
 
 // prepareRestart reports whether a SIGTERM belongs to a restart, and then tells the cluster of it. Without systemd, only
 // haven node renew can have done so.
-func prepareRestart(n *node) bool {
+func prepareRestart(n *node, f *forwarding.Forwarder) bool {
 	if !systemd.Supervised(ownService) {
 		return ownStatus(n.published.Status()).DaemonRestarting
 	}
@@ -47,6 +48,7 @@ func prepareRestart(n *node) bool {
 		return false
 	}
 	n.log.Info("systemd is restarting havend: the groups keep running")
+	awaitConnections(n, f, func() {}) // the loop still runs, and answers systemd
 	if err := renewal.Start(os.Args[1:]); err != nil {
 		n.log.Error("cannot start the helper of the restart", "error", err)
 	}

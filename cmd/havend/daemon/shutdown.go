@@ -17,6 +17,7 @@ import (
 	"haven/cmd/havend/internal/inhibitor"
 	"haven/cmd/havend/internal/sdnotify"
 	"haven/cmd/havend/internal/startup"
+	"haven/internal/forwarding"
 	"haven/internal/phrase"
 	"haven/membership"
 	"haven/resources"
@@ -46,7 +47,7 @@ func announceShutdown(log *slog.Logger, members *membership.Membership, reason s
 }
 
 // handleSignals reloads the configuration after SIGHUP, and ends the daemon after any other signal, until ctx ends.
-func handleSignals(ctx context.Context, signals <-chan os.Signal, n *node, reload func()) {
+func handleSignals(ctx context.Context, signals <-chan os.Signal, n *node, f *forwarding.Forwarder, reload func()) {
 	var ending sync.Once // the first signal decides how the daemon ends
 	for {
 		select {
@@ -58,7 +59,7 @@ func handleSignals(ctx context.Context, signals <-chan os.Signal, n *node, reloa
 				continue
 			}
 			n.log.Info("shutdown requested", "signal", sig.String())
-			ending.Do(func() { go stopOrRestart(n, sig) })
+			ending.Do(func() { go stopOrRestart(n, f, sig) })
 		}
 	}
 }

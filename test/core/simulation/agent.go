@@ -555,11 +555,18 @@ func (o *operation) applyEffect(effect actualState) {
 	}
 	if r.state != effect {
 		switch {
+		case effect == stateRunning && o.op.Drain > 0:
+			w.tracef("%s starts %s, and forwards its old connections", o.n.name, r.key)
+		case o.op.Action == api.Stop && o.op.Drain > 0:
+			w.tracef("%s stops %s, and keeps its connections for %v", o.n.name, r.key, o.op.Drain)
 		case effect == stateRunning:
 			w.tracef("%s starts %s", o.n.name, r.key)
 		case o.op.Action == api.Stop:
 			w.tracef("%s stops %s", o.n.name, r.key)
 		}
+	}
+	if o.op.Action == api.Stop && o.op.Drain > 0 && effect == stateStopped {
+		o.n.drain(r.def)
 	}
 	if o.reason != "" {
 		w.tracef("%s %s of %s: %s", o.n.name, o.op.Action, r.key, o.reason)

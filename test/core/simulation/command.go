@@ -28,7 +28,7 @@ import (
 //	        [local_data: a database such as mysqld does not get shared_data]
 //	        [units: their own timeouts apply, so a slow-start or slow-stop may exceed start and stop]
 //	        [preference=WEIGHT] [needs=CHECK[:WEIGHT|:strict],…] [apart=GROUP[:WEIGHT],…] [after=GROUP,…]
-//	        [everywhere=CHECK,… of needs]
+//	        [everywhere=CHECK,… of needs] [drain=D]
 //	        [hooks[=D that each takes; beyond 30s they fail]]
 //	        with a resource primary::UNIT: [replication=synchronous|strict|asynchronous] [volatile: a replica that restarts
 //	        loses what it has not applied] [separate: each server begins with its own database, not with a copy]

@@ -148,6 +148,9 @@ func (c *command) group() error {
 		case "requires":
 			g.Requires = config.Requires(value)
 			g.RequiresExplicit = true
+		case "drain":
+			g.DrainTimeout = new(time.Duration)
+			*g.DrainTimeout, err = time.ParseDuration(value)
 		case "move_by_weight":
 			g.MoveByWeight = true
 		case "auto_failback":

@@ -121,6 +121,10 @@ func (r *reboot) evacuate(ctx context.Context, s api.Status) error {
 	if err != nil {
 		return err
 	}
+	r.awaited = "connections from before a move have not ended"
+	if err := r.env.AwaitForwarding(ctx, cli.InvolvesThisNode); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Witness }) {
 		if err := process.Pause(ctx, witnessPolls*r.pollInterval()); err != nil {
 			return err

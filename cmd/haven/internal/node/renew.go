@@ -27,6 +27,9 @@ func renewCommand(env *cli.Env) *cobra.Command {
 }
 
 func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
+	if err := env.AwaitForwarding(ctx, cli.InvolvesThisNode); err != nil {
+		return err
+	}
 	client := env.Dial()
 	report, err := client.Status(ctx)
 	if err != nil {

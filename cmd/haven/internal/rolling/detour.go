@@ -46,6 +46,9 @@ func withoutClients(ctx context.Context, env *cli.Env, s api.Status, request con
 		}
 	}
 
+	if err := env.AwaitForwarding(ctx, func(_ api.Status, g api.GroupStatus) bool { return needsAny(g, restarts) }); err != nil {
+		return err
+	}
 	if err := change(); err != nil {
 		return err
 	}

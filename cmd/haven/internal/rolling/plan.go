@@ -96,12 +96,16 @@ func (p *Plan) sort(s api.Status) {
 // groupsServedBy returns the groups whose clients reach one of the steps' services on a node.
 func groupsServedBy(s api.Status, node string, steps []control.InstanceStep) (groups []api.GroupStatus) {
 	for _, g := range s.Groups {
-		isNeeded := func(step control.InstanceStep) bool { return g.NeedsCheck(step.Service) }
-		if g.Owner == node && slices.ContainsFunc(steps, isNeeded) {
+		if g.Owner == node && needsAny(g, steps) {
 			groups = append(groups, g)
 		}
 	}
 	return groups
+}
+
+// needsAny reports whether a group has one of the steps' services.
+func needsAny(g api.GroupStatus, steps []control.InstanceStep) bool {
+	return slices.ContainsFunc(steps, func(step control.InstanceStep) bool { return g.NeedsCheck(step.Service) })
 }
 
 // String returns the plan as a clause, such as "reload nginx on n2, then reload nginx on n1".

@@ -304,6 +304,9 @@ func (t *statusText) writeGroups(s api.Status) {
 		for _, r := range g.Elsewhere {
 			t.writeLine("    * %s:  %s %s", resourceTitle(g, r), t.resourceState(g, r, s.Timestamp), t.red("(extra instance)"))
 		}
+		if left := health.ForwardingText(s, g); left != "" {
+			t.writeLine("    move: %s", left)
+		}
 		for _, line := range health.Failover(g, s.Timestamp) {
 			t.writeLine("    failover: %s", line)
 		}

@@ -24,7 +24,7 @@ const (
 	// (tcp_invalid_ratelimit).
 	roundInterval = 300 * time.Millisecond
 	// tickleTime allows for lost packets, and for a client that learns the new MAC address only from the announcement
-	// after 3 s.
+	// after 2 s.
 	tickleTime = 4 * time.Second
 	// packetsPerSecond limits the tickles of a node, and so the clients' reconnects.
 	packetsPerSecond = 50_000

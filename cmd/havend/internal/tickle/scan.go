@@ -57,7 +57,7 @@ func (t *Tracker) scan(current phases) {
 	// late, so the kernel is asked too.
 	wasInterrupted := func(a netip.Addr) bool { return !previous.isServed(a) || !current.isServed(a) || !t.kernel.has(a) }
 	closed := t.open.without(found).where(wasInterrupted)
-	open := found.where(current.isOwned)
+	open := found.where(current.mayHaveOpen)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -81,31 +81,37 @@ func New(o Options) *Tracker {
 type phase int
 
 const (
-	foreign  phase = iota // another node owns its group, or none does
-	inactive              // this node owns its group, but has not started the address yet, or is stopping the group
-	starting              // the address is up and announced, but the rest of its group does not run yet
-	running               // the whole group runs
+	foreign    phase = iota // another node owns its group, or none does
+	draining                // likewise, but the owner forwards old connections, which may be this node's
+	inactive                // this node owns its group, but has not started the address yet, or is stopping the group
+	starting                // the address is up and announced, but the rest of its group does not run yet
+	running                 // the whole group runs
+	forwarding              // the address is up, and the connections that other nodes have listed are still alive
 )
 
 // phases has the phase of each address that is not foreign. It is never modified.
 type phases map[netip.Addr]phase
 
-func (p phases) isOwned(a netip.Addr) bool { return p[a] != foreign }
+// mayHaveOpen reports whether this node's connections to the address may be alive.
+func (p phases) mayHaveOpen(a netip.Addr) bool { return p[a] != foreign }
 
 // isServed reports whether clients reach this node at the address.
 func (p phases) isServed(a netip.Addr) bool { return p[a] >= starting }
 
+// servesAlone reports whether no other node has live connections to an address that this node serves.
+func (p phases) servesAlone(a netip.Addr) bool { return p.isServed(a) && p[a] != forwarding }
+
 func phasesOf(node string, s *api.Status, c *config.Cluster) phases {
-	owned := map[string]*api.GroupStatus{}
+	relevant := map[string]*api.GroupStatus{}
 	for i := range s.Groups {
-		if g := &s.Groups[i]; g.Owner == node {
-			owned[g.Name] = g
+		if g := &s.Groups[i]; g.Owner == node || g.Forwarding.InProgress() {
+			relevant[g.Name] = g
 		}
 	}
 	p := phases{}
 	for i := range c.Groups {
 		definition := &c.Groups[i]
-		g := owned[definition.Name]
+		g := relevant[definition.Name]
 		if g == nil {
 			continue
 		}
@@ -113,22 +119,26 @@ func phasesOf(node string, s *api.Status, c *config.Cluster) phases {
 			r := &definition.Resources[j]
 			if address, ok := r.ServiceAddress(); ok {
 				address = address.WithZone("")
-				p[address] = max(p[address], phaseOf(g, r.Name))
+				p[address] = max(p[address], phaseOf(node, g, r.Name))
 			}
 		}
 	}
 	return p
 }
 
-func phaseOf(g *api.GroupStatus, resource string) phase {
+func phaseOf(node string, g *api.GroupStatus, resource string) phase {
 	// The start of an address sends the announcement before reporting success. Just after a grant, the resources may
 	// still be those of the previous owner.
 	isAnnounced := slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool {
 		return r.Name == resource && r.Node == g.Owner && r.State == api.ResourceRunning
 	})
 	switch {
+	case g.Owner != node:
+		return draining
 	case !isAnnounced || g.State == api.GroupStopping:
 		return inactive
+	case g.Forwarding.InProgress():
+		return forwarding
 	case g.State == api.GroupRunning:
 		return running
 	}
@@ -193,9 +203,9 @@ func (t *Tracker) followGroups(ctx context.Context, current phases) {
 func (t *Tracker) tickleLost(ctx context.Context) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	known := t.stranded.where(t.phases.isServed)
+	known := t.stranded.where(t.phases.servesAlone)
 	for _, p := range t.peers {
-		known = known.with(p.listed.where(t.phases.isServed))
+		known = known.with(p.listed.where(t.phases.servesAlone))
 	}
 	lost := known.without(t.handled).without(t.open)
 	t.handled = known
@@ -215,7 +225,7 @@ func (t *Tracker) sweep(s *api.Status, c *config.Cluster) {
 
 	isRunning := map[string]bool{}
 	for i := range s.Groups {
-		isRunning[s.Groups[i].Name] = s.Groups[i].State == api.GroupRunning
+		isRunning[s.Groups[i].Name] = s.Groups[i].State == api.GroupRunning && !s.Groups[i].Forwarding.InProgress()
 	}
 	isDown := map[netip.Addr]bool{}
 	for i := range c.Groups {
