@@ -15,6 +15,10 @@ By default the probe connects from this node to the group's virtual IP, and a
 refused connection counts as an answer. To measure from a client, use
 "--command 'ssh CLIENT ...'".
 
+If --at names a port, the drill also keeps connections open across each move,
+and says whether they have survived. It cannot tell that for a move to the node
+on which it runs.
+
 The group fails back after the time of --stay, or later, as soon as its node is
 online. The cluster itself does that, even if you interrupt the command. To
 leave the group where it is, run "haven resource clear GROUP".

@@ -136,6 +136,8 @@ type Outage struct {
 	Probes int `json:"probes"`
 	// Reason says why the last failed probe has failed.
 	Reason string `json:"reason,omitempty"`
+	// Connections is present after a move if --at names a port, unless the group has moved to the node of the drill.
+	Connections *Connections `json:"connections,omitempty"`
 
 	ended bool // the service has answered for a while since
 }
@@ -174,8 +176,12 @@ func (p *prober) outageSince(begin time.Time) (o Outage) {
 
 // String describes the outage for operators.
 func (o Outage) String() string {
+	text := fmt.Sprintf("%v downtime (%d of %d probes failed)", o.Duration.Round(10*time.Millisecond), o.Failed, o.Probes)
 	if o.Failed == 0 {
-		return fmt.Sprintf("no downtime (all %d probes succeeded)", o.Probes)
+		text = fmt.Sprintf("no downtime (all %d probes succeeded)", o.Probes)
 	}
-	return fmt.Sprintf("%v downtime (%d of %d probes failed)", o.Duration.Round(10*time.Millisecond), o.Failed, o.Probes)
+	if o.Connections != nil {
+		text += "; " + o.Connections.String()
+	}
+	return text
 }

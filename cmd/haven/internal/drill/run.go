@@ -22,7 +22,8 @@ type run struct {
 	statuses <-chan api.Status
 	latest   *api.GroupStatus // from the last of statuses; nil before the first
 	began    time.Time
-	stage    string // the last one reported
+	stage    string  // the last one reported
+	held     *holder // the connections of the present move
 	result   Result
 }
 
@@ -37,6 +38,8 @@ func (d *drill) execute(ctx context.Context, onStage func(Stage)) (Result, error
 	defer end()
 	go d.prober.run(ctx)
 	r := run{drill: d, onStage: onStage, began: time.Now(), statuses: d.watch(ctx), result: d.initialResult()}
+	r.held = r.holdConnections(ctx, d.opts.How == byMove)
+	defer func() { r.held.release() }()
 	for _, step := range []func(context.Context) error{r.injectFault, r.awaitRecovery, r.awaitFailback} {
 		if err := step(ctx); err != nil {
 			return r.result, err
@@ -44,6 +47,29 @@ func (d *drill) execute(ctx context.Context, onStage func(Stage)) (Result, error
 	}
 	// The temporary move would expire anyway; clearing it allows the next drill at once.
 	return r.result, r.request(ctx, api.Request{Verb: api.RequestClear, Group: d.group.Name, Node: d.group.Owner})
+}
+
+// holdConnections opens connections before a planned move, if the probe has a port.
+func (r *run) holdConnections(ctx context.Context, isPlanned bool) *holder {
+	if !isPlanned || !hasPort(r.opts.Address) {
+		return nil
+	}
+	return hold(ctx, r.opts.Address)
+}
+
+// endMove closes the connections after a move, and returns what had become of them.
+func (r *run) endMove(ctx context.Context, from, to string) (*Connections, error) {
+	connections := r.held.release()
+	switch r.report.Node {
+	case to:
+		return nil, nil // a new owner's own connections cannot be forwarded, which says nothing about those of the clients
+	case from:
+		if r.latest.Forwarding.InProgress() { // until its end, the probes reach this node itself
+			isOver := func(g api.GroupStatus) bool { return g.Owner != to || !g.Forwarding.InProgress() }
+			return connections, r.await(ctx, "the old connections have ended", isOver)
+		}
+	}
+	return connections, nil
 }
 
 // recordStage records a stage.
@@ -99,7 +125,12 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	if err := r.await(ctx, name+" is running again", recovered); err != nil {
 		return err
 	}
+	connections, err := r.endMove(ctx, home, last.Owner)
+	if err != nil {
+		return err
+	}
 	r.result.Failover = r.prober.outageSince(r.began)
+	r.result.Failover.Connections = connections
 	if r.result.To == "" {
 		return control.Errorf(api.CodeUnsatisfied, "%s failed to start elsewhere, and is back on %s: %s; %s",
 			name, home, describeFailures(last, home), r.result.Failover)
@@ -111,11 +142,17 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 func (r *run) awaitFailback(ctx context.Context) error {
 	home := r.group.Owner
 	left := time.Now()
+	r.held = r.holdConnections(ctx, r.latest.Owner != home)
 	isHome := func(g api.GroupStatus) bool { return g.State == api.GroupRunning && g.Owner == home }
 	if err := r.await(ctx, r.group.Name+" is back on "+home, isHome); err != nil {
 		return err
 	}
+	connections, err := r.endMove(ctx, r.result.To, home)
+	if err != nil {
+		return err
+	}
 	back := r.prober.outageSince(left)
+	back.Connections = connections
 	r.result.Failback = &back
 	return nil
 }
