@@ -47,6 +47,7 @@ func newLoopbackDemo(programs testcluster.Programs, self string) (*demo, error) 
 		cluster:  loopbackCluster{Loopback: c, haven: programs.Haven, services: services},
 		operator: c.Operator,
 		services: services,
+		homes:    map[string]string{"web1": "n1", "web2": "n2"},
 		text:     loopbackNarration,
 	}, nil
 }

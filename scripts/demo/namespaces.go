@@ -22,12 +22,12 @@ w1 = { addresses = ["10.77.1.13", "10.77.2.13"], witness = true }
 [groups]                         # preferred node, then what runs there, in order
 web1 = "n1 10.77.1.101/24 www1"
 web2 = "n2 10.77.1.102/24 www2"
-`
+` + filesGroup
 
 var namespaceNarration = narration{
 	intro: `Two nodes n1 and n2, a witness w1 and a client, on this machine, in separate
 network namespaces. Group web1 (10.77.1.101 and a web service) prefers n1,
-group web2 (10.77.1.102 and another) prefers n2.`,
+group web2 (10.77.1.102 and another) prefers n2. Group files has only a virtual IP.`,
 	crash:   "n1 loses power: its links go down and all its processes die.",
 	reboot:  "n1 is powered on again and boots.",
 	closing: "Cleaned up all processes, addresses, namespaces and files.",
@@ -46,7 +46,10 @@ func newNamespaceDemo(programs testcluster.Programs, self string) (*demo, error)
 		l.Close()
 		return nil, err
 	}
-	return &demo{cluster: namespaceCluster{c}, operator: c.Operator, services: services, text: namespaceNarration}, nil
+	d := &demo{cluster: namespaceCluster{c}, operator: c.Operator, services: services, text: namespaceNarration}
+	d.homes = map[string]string{"web1": "n1", "web2": "n2", "files": "n2"}
+	d.moreSteps = []func() error{func() error { return namespaceCluster{c}.download(d) }}
+	return d, nil
 }
 
 type namespaceCluster struct{ *testcluster.Cluster }

@@ -47,7 +47,10 @@ type demo struct {
 	cluster  cluster
 	operator *testcluster.Operator
 	services map[string]string // host:port, by group
+	homes    map[string]string // the preferred node, by group
 	text     narration
+
+	moreSteps []func() error // those that only this kind of cluster can play
 
 	step    int
 	clients map[string]*client // by group
@@ -57,7 +60,7 @@ func (d *demo) play() error {
 	began := time.Now()
 	fmt.Println(d.text.intro)
 	defer d.stopClients()
-	for _, step := range []func() error{d.start, d.startClients, d.crash, d.reboot, d.move} {
+	for _, step := range append([]func() error{d.start, d.startClients, d.crash, d.reboot, d.move}, d.moreSteps...) {
 		if err := step(); err != nil {
 			return err
 		}
@@ -77,13 +80,12 @@ func (d *demo) start() error {
 	if err := d.cluster.Start(); err != nil {
 		return err
 	}
-	if err := d.awaitRunning("web1", "n1"); err != nil {
-		return err
+	for group, node := range d.homes {
+		if err := d.awaitRunning(group, node); err != nil {
+			return err
+		}
 	}
-	if err := d.awaitRunning("web2", "n2"); err != nil {
-		return err
-	}
-	fmt.Printf("   Both groups are running after %s. The status on n1:\n\n", round(time.Since(began)))
+	fmt.Printf("   The groups are running after %s. The status on n1:\n\n", round(time.Since(began)))
 	return d.printStatus("n1")
 }
 
@@ -132,17 +134,21 @@ func (d *demo) reboot() error {
 func (d *demo) move() error {
 	d.printTitle("The operator moves web1 back:  haven resource move web1 n1")
 	began := time.Now()
-	out, code, err := d.operator.Haven("n2", "resource", "move", "web1", "n1")
-	elapsed := time.Since(began)
-	if err != nil {
+	if err := d.runCommand("resource", "move", "web1", "n1"); err != nil {
 		return err
 	}
-	fmt.Print(indent(out))
-	if code != 0 {
-		return fmt.Errorf("the move exited with code %d", code)
-	}
-	fmt.Printf("   The command took %s, including a 2s check that the service stays up.\n", round(elapsed))
+	fmt.Printf("   The command took %s, including a 2s check that the service stays up.\n", round(time.Since(began)))
 	return d.reportDowntime(began, "n1")
+}
+
+// runCommand runs haven on n2, and prints its output.
+func (d *demo) runCommand(args ...string) error {
+	out, code, err := d.operator.Haven("n2", args...)
+	fmt.Print(indent(out))
+	if err == nil && code != 0 {
+		return fmt.Errorf("haven %s exited with code %d", strings.Join(args, " "), code)
+	}
+	return err
 }
 
 // reportDowntime waits until newOwner serves web1, and prints what the clients have seen.
