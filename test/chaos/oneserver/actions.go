@@ -24,6 +24,7 @@ func nodesAndSingle(r *round) []string   { return []string{r.owner, r.standby, s
 func owner(r *round) []string            { return []string{r.owner} }
 func standby(r *round) []string          { return []string{r.standby} }
 func single(*round) []string             { return []string{singleServer} }
+func clients(*round) []string            { return []string{clientHost} }
 func witness(r *round) []string          { return r.Witnesses }
 func members(r *round) []string          { return r.Members() }
 func allHosts(r *round) []string         { return r.Hosts() }

@@ -21,7 +21,10 @@ var (
 )
 
 // finishInstallation does what an operator does after a power cut has interrupted dpkg.
-var finishInstallation = mayFail(on(ownerAndSingle, "dpkg --configure --pending"))
+var finishInstallation = mayFail(on(ownerAndSingle, `dpkg --configure --pending || true
+is_whole() { dpkg-query -Wf '${db:Status-Abbrev}' $1 | grep -q '^ii '; }
+is_whole site || dpkg -i /root/site.deb
+! dpkg-query -W haven || is_whole haven || dpkg -i `+havenPackage))
 
 // reboot returns when the hosts have booted again, or the command has failed. The command runs as a unit, because the
 // shutdown would end a script that waits for it.
@@ -36,6 +39,9 @@ func reboot(hosts target, command string) action {
 func stopIndexer(hosts target) action {
 	return on(hosts, "haven resource stop --yes indexer-$(uname -n)")
 }
+
+// keepConnection opens a connection that lasts for some seconds. A move then forwards it, so that faults hit the forwarding.
+var keepConnection = on(clients, "systemd-run --collect timeout 5 bash -c 'cat </dev/tcp/"+web.virtualIP+"/"+web.port+"'")
 
 // changeConfiguration adds a group, changes a setting of the others, and takes both back.
 var changeConfiguration = on(owner, `haven configure group --yes guest "n1 10.77.1.110/24"
@@ -68,12 +74,13 @@ var procedures = []procedure{
 		latest: 6 * time.Second,
 	},
 	{
-		name:   "rolling-restart",
-		play:   together(on(owner, "haven resource restart --yes nginx"), on(single, "systemctl restart nginx")),
-		latest: 6 * time.Second, moves: true,
+		name:    "rolling-restart",
+		prepare: keepConnection,
+		play:    together(on(owner, "haven resource restart --yes nginx"), on(single, "systemctl restart nginx")),
+		latest:  6 * time.Second, moves: true,
 	},
 	{
-		name: "reboot", stopsIndexer: true, prepare: sequence(stopIndexer(owner), betweenJobs),
+		name: "reboot", stopsIndexer: true, prepare: sequence(stopIndexer(owner), betweenJobs, keepConnection),
 		play:     together(reboot(owner, "haven node reboot --yes --timeout 30s"), reboot(single, "systemctl reboot")),
 		earliest: time.Second, latest: 6 * time.Second, moves: true,
 	},
