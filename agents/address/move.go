@@ -31,7 +31,10 @@ func (k kernel) moving(c *agents.Call, s Spec, l *network.Interface) (_ forwardi
 // takeOver adds the address. This node's own connections from before its last move survive that in any case.
 func (a *Agent) takeOver(k kernel, c *agents.Call, x *address) (err error) {
 	add := func() { _, err = k.ensure(x, c.Lifetime) }
-	p, _ := k.place(x) // ensure reports the error
+	var p placement
+	if c.Drain > 0 { // a failover must not wait for a second lookup of the route
+		p, _ = k.place(x) // ensure reports the error
+	}
 	moving, ok := k.moving(c, x.Spec, p.link)
 	if !ok {
 		add()
