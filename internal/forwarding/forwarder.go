@@ -189,7 +189,7 @@ func (f *Forwarder) reserve(ip netip.Addr) error {
 		}
 	}
 	if count >= maxAddresses && f.sessions[ip] == nil {
-		return fmt.Errorf("this node does that for %d other addresses, which is the limit", maxAddresses)
+		return fmt.Errorf("this node already drains or forwards %d addresses, which is the limit", maxAddresses)
 	}
 	if f.reserved == nil {
 		f.reserved = map[netip.Addr]bool{}

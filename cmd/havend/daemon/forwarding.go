@@ -30,7 +30,7 @@ func awaitConnections(n *node, f *forwarding.Forwarder, keepAlive func()) {
 	const logInterval = 10 * time.Second
 	var logged time.Time
 	f.Await(func(left forwarding.Progress) {
-		text := fmt.Sprintf("waiting for the end of %s from before a move, for at most %s",
+		text := fmt.Sprintf("waiting for %s to drain, for at most %s",
 			phrase.Count(left.Connections, "connection"), phrase.Duration(time.Until(left.Until).Round(time.Second)))
 		keepAlive()
 		sdnotify.Send("STATUS=" + text)
