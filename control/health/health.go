@@ -196,13 +196,18 @@ func (a *assessment) assessRemoval() {
 // other problems.
 func (a *assessment) assessDuplicateNodes() {
 	for _, name := range a.status.DuplicateNodes {
+		fix := lines("power off the clone", "to see which machine is ignored, run on both: haven status")
+		if name == a.status.Node && !a.status.Quorum {
+			// This node cannot tell by itself that the other machine is gone.
+			fix = lines(fix, "if the other machine is off and this one is still ignored, run here: systemctl restart havend")
+		}
 		a.report(problem.Problem{
 			Code:     nodeDuplicate,
 			Node:     name,
 			Level:    problem.Crit,
 			Headline: headline("two machines are called %s", name),
 			Impact:   "the cluster ignores one of them",
-			Fix:      lines("power off the clone", "to see which machine is ignored, run on both: haven status"),
+			Fix:      fix,
 		})
 	}
 }

@@ -126,8 +126,8 @@ func (hl *healer) losesTo(msg *protocol.Message) bool {
 	m := hl.member
 	h := msg.Hello
 	alone := m.Log.SoleVoter()
-	if alone && h.Voters > 1 && hl.isSibling(msg) {
-		return true
+	if alone != h.Alone && hl.isSibling(msg) {
+		return alone
 	}
 	if alone != h.Alone {
 		return !alone

@@ -287,12 +287,16 @@ func (c *Coordinator) isReplaced(node string) bool {
 
 // replacedBlocks returns a block for each group that the previous boot of a node may still run, if the new boot is on
 // another machine. These blocks cause no fencing, because a machine with the node's name is answering.
+//
+// In a pair, the previous boot may also have fenced its peer, and taken the peer's groups over without this log's knowledge.
 func (c *Coordinator) replacedBlocks(node string, ns *state.Node) (blocks []state.GroupBlock) {
 	if !c.isReplaced(node) {
 		return nil
 	}
+	isOneOfTwo := len(c.log.State.Config.Voters()) == 2
 	for _, g := range c.log.State.OrderedGroups() {
-		if mayHold(g, node) && c.requiredProof(g) != config.RequiresNothing {
+		mayHaveTaken := isOneOfTwo && slices.Contains(g.Spec.Nodes, node) && c.ownersReport(g).State != api.GroupRunning
+		if (mayHold(g, node) || mayHaveTaken) && c.requiredProof(g) != config.RequiresNothing {
 			block := api.BlockingFailure{Node: node, Boot: ns.Boot, Replaced: true}
 			blocks = append(blocks, state.GroupBlock{Group: g.Spec.Name, Block: block})
 		}

@@ -16,6 +16,10 @@ func (p *player) putBack(node, what, away string) {
 	if !p.calmDown() {
 		return
 	}
+	p.noteRestore()
+	if !p.restoredInMaintenance {
+		p.repair() // a replica may need a new copy
+	}
 	// A younger backup could escape notice. Resyncs end meanwhile, so the node does not have the only complete copy.
 	p.do("run 70s")
 	switch what {
@@ -39,6 +43,15 @@ func (p *player) putBack(node, what, away string) {
 		p.do("boot " + node)
 	}
 	p.awaitReturn(node)
+}
+
+// noteRestore is called before a restore. In maintenance mode Haven repairs no replica, and a restore may be meant to undo
+// writes. So no copy may be known to be the right one afterwards, and the administrator has to choose one with --force.
+func (p *player) noteRestore() {
+	endsMaintenance := func(line string) bool { return slices.Contains(strings.Fields(line), "ready") }
+	if slices.ContainsFunc(p.overrides(), endsMaintenance) {
+		p.restoredInMaintenance = true
+	}
 }
 
 // restoreInBlackout restores a machine while all are off. That machine and the last other one boot first.

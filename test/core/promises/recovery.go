@@ -175,9 +175,9 @@ func stateCommands(s *api.Status, found problem.Problem) (lines []string) {
 var forcePattern = regexp.MustCompile(`haven resource move (\S+) (n\d) --force`)
 
 // takeLastResort types the first forced move that a status names. The administrator does so only if the script says so,
-// or if the setup does not promise to keep all writes anyway.
+// if the setup does not promise to keep all writes anyway, or after a restore in maintenance mode.
 func (p *player) takeLastResort() {
-	if !p.usesForce && slices.Contains(p.promised, noLostWrite) {
+	if !p.usesForce && slices.Contains(p.promised, noLostWrite) && !p.restoredInMaintenance {
 		return
 	}
 	for _, node := range p.consoles() {
@@ -206,6 +206,7 @@ var translations = []struct {
 	{regexp.MustCompile(`^haven drbd resync (\S+) (\w+)$`), "drbd $2 $1 resync"},
 	{regexp.MustCompile(`^systemctl restart (proxy\d+)$`), "unit NODE $1 restarts"},
 	{regexp.MustCompile(`^systemctl start havend$`), "restart NODE"},
+	{regexp.MustCompile(`^systemctl restart havend$`), "restartdaemon NODE"},
 }
 
 // translate returns the simulator's command for a command line, or "" if the simulator has none.

@@ -64,6 +64,8 @@ type player struct {
 	startsByHand   int
 	keptOff        []string // the machines that must not boot before bringBack
 	usesForce      bool     // the administrator takes the last resorts that the status names
+
+	restoredInMaintenance bool // see noteRestore
 }
 
 // play plays a script until a promise is broken. If trace is not nil, it receives everything that happens.
@@ -129,6 +131,9 @@ func (p *player) perform(command string) {
 		p.calmDown()
 	case "putback":
 		p.putBack(words[1], words[2], words[3])
+	case "restore":
+		p.noteRestore()
+		p.do(command)
 	case "bootclone":
 		p.bootClone(words[1])
 	case "losereplica":
