@@ -67,20 +67,14 @@ func (m *Manager) limitDrain(ctx context.Context, op protocol.Operation, a agent
 
 // listeningPorts returns the TCP ports on which the chosen sockets accept connections to any of the addresses.
 func listeningPorts(addresses []netip.Addr, chosen func(tcp.Socket) bool) (map[uint16]bool, error) {
-	table, err := tcp.OpenTable()
-	if err != nil {
-		return nil, err
-	}
-	defer table.Close()
-
-	ports := map[uint16]bool{}
 	withWildcards := append([]netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}, addresses...)
-	err = table.Each(withWildcards, tcp.Listening, func(s tcp.Socket) bool {
+	sockets, err := tcp.List(withWildcards, tcp.Listening)
+	ports := map[uint16]bool{}
+	for _, s := range sockets {
 		if chosen(s) {
 			ports[s.Local.Port()] = true
 		}
-		return true
-	})
+	}
 	return ports, err
 }
 
@@ -91,29 +85,9 @@ func resetDraining(addresses []netip.Addr, ports map[uint16]bool) (count int, er
 	if err != nil {
 		return 0, err
 	}
-	table, err := tcp.OpenTable()
-	if err != nil {
-		return 0, err
-	}
-	defer table.Close()
-
-	var draining []tcp.Socket
-	err = table.Each(addresses, tcp.Open, func(s tcp.Socket) bool {
+	return tcp.Reset(addresses, tcp.Open, func(s tcp.Socket) bool {
 		port := s.Local.Port()
 		isLocalClient := s.Remote.Addr() == s.Local.Addr() || s.Remote.Addr().IsLoopback() // such as the stop command
-		if ports[port] && !listening[port] && port != tcp.NFSPort && !isLocalClient {
-			draining = append(draining, s)
-		}
-		return true
+		return ports[port] && !listening[port] && port != tcp.NFSPort && !isLocalClient
 	})
-	if err != nil {
-		return 0, err
-	}
-	for _, s := range draining {
-		if err := table.Destroy(s); err != nil {
-			return count, err
-		}
-		count++
-	}
-	return count, nil
 }

@@ -87,33 +87,13 @@ func (a *Agent) updateClients() error {
 // destroyConnections removes the sockets that a stopped server leaves behind. Clients reuse their port, so after
 // a move and back an old socket would match their new connection, and both ends would ignore each other for minutes.
 func (s server) destroyConnections() error {
-	return s.eachSocket((*tcp.Table).Destroy)
+	_, err := tcp.Reset(s.Addresses, tcp.Open|tcp.Closing, s.hasSocket)
+	return err
 }
 
-// eachSocket calls f for each connection to the server's ports on a virtual IP, until f fails.
-func (s server) eachSocket(f func(*tcp.Table, tcp.Socket) error) error {
-	table, err := tcp.OpenTable()
-	if err != nil {
-		return err
-	}
-	defer table.Close()
-
-	var sockets []tcp.Socket
-	err = table.Each(s.Addresses, tcp.Open|tcp.Closing, func(socket tcp.Socket) bool {
-		if slices.Contains(s.Ports, socket.Local.Port()) {
-			sockets = append(sockets, socket)
-		}
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	for _, socket := range sockets {
-		if err := f(table, socket); err != nil {
-			return err
-		}
-	}
-	return nil
+// hasSocket reports whether a socket is at one of the server's ports.
+func (s server) hasSocket(socket tcp.Socket) bool {
+	return slices.Contains(s.Ports, socket.Local.Port())
 }
 
 // serverPorts returns the TCP ports of nfsd and lockd. The port of lockd is included because a reclaim would queue

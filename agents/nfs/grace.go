@@ -128,10 +128,6 @@ func (s server) isReachable() (bool, error) {
 			own.Addresses = append(own.Addresses, prefix.Addr())
 		}
 	}
-	connected := false
-	err = own.eachSocket(func(*tcp.Table, tcp.Socket) error {
-		connected = true
-		return nil
-	})
-	return connected, err
+	sockets, err := tcp.List(own.Addresses, tcp.Open|tcp.Closing)
+	return slices.ContainsFunc(sockets, own.hasSocket), err
 }

@@ -41,6 +41,10 @@ func newDrain(a Address) (_ *drain, err error) {
 	if isRouted, err := tcp.IsTranslatedForOthers(a.IP); isRouted || err != nil {
 		return nil, cmp.Or(err, errors.New("this node also translates the address for other machines"))
 	}
+	// The same holds for the connections that IPVS has synchronized between two directors.
+	if isBalanced, err := tcp.IsRoutedByIPVS(a.IP); isBalanced || err != nil {
+		return nil, cmp.Or(err, errors.New("IPVS passes the address's packets on to real servers"))
+	}
 	if d.beacon, err = openBeacon(a); err != nil {
 		return nil, err
 	}
@@ -101,33 +105,16 @@ func (d *drain) run(ctx context.Context, publish func(Progress)) {
 // resetConnections tells the chosen clients that their connections have ended. The new owner's tickle ACKs reach those that
 // this misses.
 func (d *drain) resetConnections(isChosen func(client netip.Addr) bool) {
-	count, err := reset(d.IP, isChosen)
+	count, err := tcp.Reset([]netip.Addr{d.IP}, tcp.Open|tcp.HalfClosed, func(s tcp.Socket) bool {
+		isComplete := s.Inode == 0 && s.HasFinished // the client has all its data, and may have yet to read it
+		return !isComplete && isChosen(s.Remote.Addr())
+	})
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		d.Log.Warn("cannot reset connections to a virtual IP that has moved", "address", d.IP, "error", err)
 	}
 	if count > 0 {
 		d.Log.Info("reset connections to a virtual IP that has moved", "address", d.IP, "connections", count)
 	}
-}
-
-func reset(ip netip.Addr, isChosen func(client netip.Addr) bool) (count int, err error) {
-	table, err := tcp.OpenTable()
-	if err != nil {
-		return 0, err
-	}
-	defer table.Close()
-	sockets, err := listSockets(ip, tcp.Open|tcp.HalfClosed)
-	for _, s := range sockets {
-		isComplete := s.Inode == 0 && s.HasFinished // the client has all its data, and may have yet to read it
-		if isComplete || !isChosen(s.Remote.Addr()) {
-			continue
-		}
-		if err := table.Destroy(s); err != nil {
-			return count, err
-		}
-		count++
-	}
-	return count, err
 }
 
 func (d *drain) close() {
@@ -173,7 +160,7 @@ func (c *counter) countNow() (count int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	halfClosed, err := listSockets(c.ip, tcp.HalfClosed)
+	halfClosed, err := tcp.List([]netip.Addr{c.ip}, tcp.HalfClosed)
 	for _, s := range halfClosed {
 		if s.Inode != 0 { // a process may still read from it
 			found = append(found, s.Connection)
@@ -191,20 +178,6 @@ func (c *counter) countNow() (count int, err error) {
 		}
 	}
 	return count, err
-}
-
-// listSockets returns this node's sockets at an address.
-func listSockets(ip netip.Addr, states tcp.States) (found []tcp.Socket, err error) {
-	table, err := tcp.OpenTable()
-	if err != nil {
-		return nil, err
-	}
-	defer table.Close()
-	err = table.Each([]netip.Addr{ip}, states, func(s tcp.Socket) bool {
-		found = append(found, s)
-		return true
-	})
-	return found, err
 }
 
 // listConnections returns this node's connections to an address.

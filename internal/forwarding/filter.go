@@ -11,6 +11,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"haven/internal/nftrule"
 	"haven/internal/tcp"
 )
 
@@ -81,12 +82,12 @@ func (f *filter) install() error {
 
 	// The kernel's IP layer ignores a packet for another host, but the beacon's socket gets it.
 	for _, offset := range []uint32{family.destination, family.source} {
-		f.addRule(ingress, matchAddress(f.IP, offset), matchProtocol(beaconProtocol), setMeta(expr.MetaKeyPKTTYPE, unix.PACKET_OTHERHOST))
+		f.addRule(ingress, matchAddress(f.IP, offset), nftrule.MatchProtocol(beaconProtocol), nftrule.SetMeta(expr.MetaKeyPKTTYPE, unix.PACKET_OTHERHOST))
 	}
-	f.addRule(ingress, matchAddress(f.IP, family.destination), matchMeta(expr.MetaKeyPKTTYPE, unix.PACKET_HOST), verdict(expr.VerdictGoto, sort))
+	f.addRule(ingress, matchAddress(f.IP, family.destination), nftrule.MatchMeta(expr.MetaKeyPKTTYPE, unix.PACKET_HOST), verdict(expr.VerdictGoto, sort))
 	f.addRule(sort, matchSYN(), loadConnection(f.IP), addTo(own), verdict(expr.VerdictAccept, nil))
-	f.addRule(sort, matchSYN(), loadMeta(expr.MetaKeyL4PROTO), addTo(overflow), verdict(expr.VerdictAccept, nil))
-	f.addRule(sort, loadMeta(expr.MetaKeyL4PROTO), matchIn(overflow), verdict(expr.VerdictAccept, nil))
+	f.addRule(sort, matchSYN(), nftrule.LoadMeta(expr.MetaKeyL4PROTO), addTo(overflow), verdict(expr.VerdictAccept, nil))
+	f.addRule(sort, nftrule.LoadMeta(expr.MetaKeyL4PROTO), matchIn(overflow), verdict(expr.VerdictAccept, nil))
 	f.addRule(foreign, verdict(expr.VerdictJump, f.copy))
 	f.addRule(foreign, verdict(expr.VerdictDrop, nil))
 	if err := f.conn.Flush(); err != nil {
@@ -96,10 +97,10 @@ func (f *filter) install() error {
 	if err := f.addExistingConnections(own); err != nil {
 		return err
 	}
-	f.addRule(sort, matchProtocol(unix.IPPROTO_TCP), loadConnection(f.IP), matchNotIn(own), verdict(expr.VerdictGoto, foreign))
+	f.addRule(sort, nftrule.MatchProtocol(unix.IPPROTO_TCP), loadConnection(f.IP), matchNotIn(own), verdict(expr.VerdictGoto, foreign))
 	// Each node gets the ICMP errors, and ignores those of the others. Path MTU discovery needs them.
 	for _, icmpType := range family.icmpErrors {
-		f.addRule(sort, matchProtocol(family.icmp), matchPayload(expr.PayloadBaseTransportHeader, 0, icmpType), verdict(expr.VerdictJump, f.copy))
+		f.addRule(sort, nftrule.MatchProtocol(family.icmp), nftrule.MatchPayload(expr.PayloadBaseTransportHeader, 0, icmpType), verdict(expr.VerdictJump, f.copy))
 	}
 	return f.conn.Flush()
 }
@@ -135,8 +136,8 @@ func (f *filter) setTargets(targets []hardwareAddress) error {
 	for _, target := range targets {
 		const destination, source = 0, 6
 		f.addRule(f.copy,
-			setPayload(expr.PayloadBaseLLHeader, source, f.Link.MAC),
-			setPayload(expr.PayloadBaseLLHeader, destination, target[:]),
+			nftrule.SetPayload(expr.PayloadBaseLLHeader, source, f.Link.MAC),
+			nftrule.SetPayload(expr.PayloadBaseLLHeader, destination, target[:]),
 			sendCopy(f.Link.Index))
 	}
 	return f.conn.Flush()
@@ -157,9 +158,9 @@ func (f *filter) hideFromARP() error {
 		Table: f.addTable(nftables.TableFamilyARP), Name: "output",
 		Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookRef(outputHook), Priority: nftables.ChainPriorityFilter,
 	})
-	isFromAddress := matchPayload(expr.PayloadBaseNetworkHeader, sender, f.IP.AsSlice()...)
-	isRequest := matchPayload(expr.PayloadBaseNetworkHeader, operation, binary.BigEndian.AppendUint16(nil, request)...)
-	f.addRule(output, isFromAddress, isRequest, setPayload(expr.PayloadBaseNetworkHeader, sender, f.Own.AsSlice()), verdict(expr.VerdictAccept, nil))
+	isFromAddress := nftrule.MatchPayload(expr.PayloadBaseNetworkHeader, sender, f.IP.AsSlice()...)
+	isRequest := nftrule.MatchPayload(expr.PayloadBaseNetworkHeader, operation, binary.BigEndian.AppendUint16(nil, request)...)
+	f.addRule(output, isFromAddress, isRequest, nftrule.SetPayload(expr.PayloadBaseNetworkHeader, sender, f.Own.AsSlice()), verdict(expr.VerdictAccept, nil))
 	f.addRule(output, isFromAddress, verdict(expr.VerdictDrop, nil))
 	if err := f.conn.Flush(); err != nil {
 		return fmt.Errorf("create a table of nftables for ARP: %w", err)

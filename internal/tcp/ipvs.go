@@ -40,12 +40,42 @@ type ipvsCounts struct{ active, inactive uint64 }
 
 // natServers returns the real servers that IPVS reaches with NAT, as ADDRESS:PORT in the kernel's notation.
 func natServers() (map[string]bool, ipvsCounts, error) {
+	text, err := readIPVSServices()
+	servers, counts := parseNATServers(text)
+	return servers, counts, err
+}
+
+// readIPVSServices returns the kernel's list, in which each virtual service is followed by its real servers.
+func readIPVSServices() (string, error) {
 	text, err := os.ReadFile("/proc/net/ip_vs")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, ipvsCounts{}, nil
+		return "", nil
 	}
-	servers, counts := parseNATServers(string(text))
-	return servers, counts, err
+	return string(text), err
+}
+
+// IsRoutedByIPVS reports whether IPVS may use direct routing or a tunnel for TCP connections to an address. EachIPVS does
+// not list those.
+func IsRoutedByIPVS(ip netip.Addr) (bool, error) {
+	text, err := readIPVSServices()
+	return hasRoutedService(text, ip), err
+}
+
+// hasRoutedService reads lines such as "TCP  0A4D0164:0050 wlc". A service with a firewall mark may have any address.
+func hasRoutedService(text string, ip netip.Addr) bool {
+	var isForAddress bool
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		switch {
+		case len(fields) < 3:
+		case fields[0] != "->":
+			address, port, _ := strings.CutLast(fields[1], ":")
+			isForAddress = fields[0] == "FWM" || fields[0] == "TCP" && parseIPVSEnd(strings.Trim(address, "[]"), port).Addr() == ip
+		case isForAddress && fields[2] != "Masq":
+			return true
+		}
+	}
+	return false
 }
 
 // parseNATServers reads lines such as "  -> 0A4D020D:0050 Masq WEIGHT ACTIVE INACTIVE".

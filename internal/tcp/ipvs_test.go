@@ -3,6 +3,7 @@ package tcp
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -47,5 +48,29 @@ func TestIPVSListsOnlyEstablishedNATConnections(t *testing.T) {
 	long := strings.NewReader(strings.Repeat(ipvsConnections, MaxIPVSEntries))
 	if err := parseIPVSConnections(long, servers, visit); !errors.Is(err, ErrTruncated) {
 		t.Errorf("a long table: %v", err)
+	}
+}
+
+func TestRoutedServices(t *testing.T) {
+	const services = `IP Virtual Server version 1.2.1 (size=4096)
+Prot LocalAddress:Port Scheduler Flags
+  -> RemoteAddress:Port Forward Weight ActiveConn InActConn
+TCP  0A000001:0050 wlc
+  -> 0A4D020D:0050      Route   1      3          0
+TCP  0A000002:0050 wlc
+  -> 0A4D020D:0050      Masq    1      3          0
+UDP  0A000003:0035 rr
+  -> 0A4D020D:0035      Route   1      0          0
+TCP  [fd00:0000:0000:0000:0000:0000:0000:0001]:0050 wlc
+  -> [fd00:0000:0000:0000:0000:0000:0000:0009]:0050      Tunnel  1      0          0
+`
+	for address, want := range map[string]bool{"10.0.0.1": true, "10.0.0.2": false, "10.0.0.3": false, "fd00::1": true, "fd00::9": false} {
+		if got := hasRoutedService(services, netip.MustParseAddr(address)); got != want {
+			t.Errorf("%s: got %t, want %t", address, got, want)
+		}
+	}
+	const marked = "FWM  00000001 rr\n  -> 0A4D020D:0000      Route   1      0          0\n"
+	if !hasRoutedService(services+marked, netip.MustParseAddr("10.0.0.2")) {
+		t.Error("a service with a firewall mark does not count")
 	}
 }

@@ -136,6 +136,43 @@ func (t *Table) Destroy(s Socket) error {
 	return fmt.Errorf("reset a connection to %s: %w", s.Local.Addr(), err)
 }
 
+// List returns the sockets that Table.Each would visit.
+func List(local []netip.Addr, states States) (found []Socket, err error) {
+	t, err := OpenTable()
+	if err != nil {
+		return nil, err
+	}
+	defer t.Close()
+	err = t.Each(local, states, func(s Socket) bool {
+		found = append(found, s)
+		return true
+	})
+	return found, err
+}
+
+// Reset destroys the chosen ones of the sockets that List returns. It returns their number, also after an error.
+func Reset(local []netip.Addr, states States, isChosen func(Socket) bool) (count int, err error) {
+	found, err := List(local, states)
+	if err != nil {
+		return 0, err
+	}
+	t, err := OpenTable()
+	if err != nil {
+		return 0, err
+	}
+	defer t.Close()
+	for _, s := range found {
+		if !isChosen(s) {
+			continue
+		}
+		if err := t.Destroy(s); err != nil {
+			return count, err
+		}
+		count++
+	}
+	return count, nil
+}
+
 // socketID is the kernel's struct inet_diag_sockid.
 type socketID [48]byte
 

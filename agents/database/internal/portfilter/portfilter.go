@@ -15,6 +15,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
 	"golang.org/x/sys/unix"
+
+	"haven/internal/nftrule"
 )
 
 // Filter refuses connections to its port, unless they come from this machine, or go to an address in one of its networks.
@@ -57,7 +59,7 @@ func (Kernel) Install(f Filter) error {
 	}
 	conn.AddRule(&nftables.Rule{
 		Table: table, Chain: input,
-		Exprs:    append(matchPort(f.Port), &expr.Verdict{Kind: expr.VerdictGoto, Chain: networks.Name}),
+		Exprs:    append(nftrule.MatchTCPPort(nftrule.DestinationPort, f.Port), &expr.Verdict{Kind: expr.VerdictGoto, Chain: networks.Name}),
 		UserData: userdata.AppendString(nil, userdata.TypeComment, version),
 	})
 	if err := conn.Flush(); err != nil {
@@ -84,24 +86,11 @@ func (Kernel) Remove(port uint16) error {
 func (f Filter) networkRules() [][]expr.Any {
 	const loopbackIndex = 1
 	accept := &expr.Verdict{Kind: expr.VerdictAccept}
-	rules := [][]expr.Any{append(matchMeta(expr.MetaKeyIIF, binaryutil.NativeEndian.PutUint32(loopbackIndex)), accept)}
+	rules := [][]expr.Any{append(nftrule.MatchMeta(expr.MetaKeyIIF, binaryutil.NativeEndian.PutUint32(loopbackIndex)...), accept)}
 	for _, network := range f.Networks {
 		rules = append(rules, append(matchDestination(network), accept))
 	}
-	return append(rules, append(matchTCP(), &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}))
-}
-
-func matchMeta(key expr.MetaKey, value []byte) []expr.Any {
-	return []expr.Any{&expr.Meta{Key: key, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: value}}
-}
-
-func matchTCP() []expr.Any { return matchMeta(expr.MetaKeyL4PROTO, []byte{unix.IPPROTO_TCP}) }
-
-func matchPort(port uint16) []expr.Any {
-	const offset = 2 // of the destination port
-	return append(matchTCP(),
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binaryutil.BigEndian.PutUint16(port)})
+	return append(rules, append(nftrule.MatchProtocol(unix.IPPROTO_TCP), &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}))
 }
 
 func matchDestination(network netip.Prefix) []expr.Any {
@@ -110,10 +99,6 @@ func matchDestination(network netip.Prefix) []expr.Any {
 		family, offset = unix.NFPROTO_IPV6, 24
 	}
 	address := network.Masked().Addr().AsSlice()
-	size := uint32(len(address))
 	mask := net.CIDRMask(network.Bits(), network.Addr().BitLen())
-	return append(matchMeta(expr.MetaKeyNFPROTO, []byte{family}),
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: size},
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: size, Mask: mask, Xor: make([]byte, size)},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: address})
+	return append(nftrule.MatchMeta(expr.MetaKeyNFPROTO, family), nftrule.MatchMasked(expr.PayloadBaseNetworkHeader, offset, mask, address)...)
 }

@@ -1,15 +1,15 @@
 package wake
 
 import (
-	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
+	"haven/internal/nftrule"
 	"haven/internal/tcp"
 )
 
@@ -32,15 +32,11 @@ func silence(ip netip.Addr) (end func(), err error) {
 		Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookOutput, Priority: nftables.ChainPriorityRaw,
 	})
 	const sourceOffset = 8
-	conn.AddRule(&nftables.Rule{Table: table, Chain: output, Exprs: []expr.Any{
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: sourceOffset, Len: 16},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: ip.AsSlice()},
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_TCP}},
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 2},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binary.BigEndian.AppendUint16(nil, tcp.NFSPort)},
-		&expr.Verdict{Kind: expr.VerdictDrop},
-	}})
+	conn.AddRule(&nftables.Rule{Table: table, Chain: output, Exprs: slices.Concat(
+		nftrule.MatchPayload(expr.PayloadBaseNetworkHeader, sourceOffset, ip.AsSlice()...),
+		nftrule.MatchTCPPort(nftrule.SourcePort, tcp.NFSPort),
+		[]expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}},
+	)})
 	if err := conn.Flush(); err != nil {
 		return end, fmt.Errorf("create a table of nftables (needs Linux 5.13): %w", err)
 	}
