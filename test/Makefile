@@ -253,6 +253,9 @@ bench-databases: build ../bin/chaos-databases $(if $(strip $(RELEASE)),releases)
 bench-pacemaker: build ../bin/bench-pacemaker ## measure failovers and memory beside Pacemaker, each with its defaults, as root
 	@cd .. && bin/bench-pacemaker -runs $(call default,RUNS,5)
 
+bench-moves: build ../bin/bench-moves ## count the requests that planned moves and reboots lose, beside keepalived and Pacemaker, as root (ONLY=Haven)
+	@cd .. && bin/bench-moves -only '$(strip $(ONLY))'
+
 bench-incidents: build ../bin/bench-incidents ../bin/chaos-nfs ## measure downtime with slow and hung servers beside the peers, as root (ONLY=nfs, WRITE=1)
 	@cd .. && bin/bench-incidents -only '$(strip $(ONLY))' -setups '$(strip $(SETUPS))' -at-once $(strip $(AT_ONCE)) \
 		-runs $(call default,RUNS,3) -deadtime '$(strip $(DEADTIME))' $(if $(strip $(WRITE)),-write)

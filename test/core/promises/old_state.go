@@ -48,6 +48,7 @@ func (p *player) putBack(node, what, away string) {
 // noteRestore is called before a restore. In maintenance mode Haven repairs no replica, and a restore may be meant to undo
 // writes. So no copy may be known to be the right one afterwards, and the administrator has to choose one with --force.
 func (p *player) noteRestore() {
+	p.hasRestored = true
 	endsMaintenance := func(line string) bool { return slices.Contains(strings.Fields(line), "ready") }
 	if slices.ContainsFunc(p.overrides(), endsMaintenance) {
 		p.restoredInMaintenance = true

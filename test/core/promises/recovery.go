@@ -175,14 +175,13 @@ func stateCommands(s *api.Status, found problem.Problem) (lines []string) {
 var forcePattern = regexp.MustCompile(`haven resource move (\S+) (n\d) --force`)
 
 // takeLastResort types the first forced move that a status names. The administrator does so only if the script says so,
-// if the setup does not promise to keep all writes anyway, or after a restore in maintenance mode.
+// if the setup does not promise to keep all writes anyway, or if a restore may have been meant to undo writes.
 func (p *player) takeLastResort() {
-	if !p.usesForce && slices.Contains(p.promised, noLostWrite) && !p.restoredInMaintenance {
-		return
-	}
+	mayForce := p.usesForce || !slices.Contains(p.promised, noLostWrite) || p.restoredInMaintenance
 	for _, node := range p.consoles() {
 		for _, found := range health.Assess(*p.world.Status(node), nil).Problems {
-			if move := forcePattern.FindStringSubmatch(found.Fix); move != nil {
+			mayBeOnPurpose := p.hasRestored && strings.Contains(found.Cause, "may have been restored during a stop or maintenance")
+			if move := forcePattern.FindStringSubmatch(found.Fix); move != nil && (mayForce || mayBeOnPurpose) {
 				p.order("order " + node + " move " + move[1] + " " + move[2] + " force")
 				return
 			}

@@ -65,7 +65,7 @@ type player struct {
 	keptOff        []string // the machines that must not boot before bringBack
 	usesForce      bool     // the administrator takes the last resorts that the status names
 
-	restoredInMaintenance bool // see noteRestore
+	hasRestored, restoredInMaintenance bool // see noteRestore
 }
 
 // play plays a script until a promise is broken. If trace is not nil, it receives everything that happens.

@@ -132,7 +132,12 @@ func (d *generator) faultBesideClone(n string) {
 	case 0:
 		d.then("%s %s", pick(d, "restart", "resume", "boot"), n)
 	case 1:
-		pick(d, d.daemonCrash, d.cleanStop, d.daemonPause)(pick(d, n, twin))
+		fault := pick(d, d.daemonCrash, d.cleanStop, d.daemonPause)
+		victim := pick(d, n, twin)
+		if victim == twin && d.requires == "fencing" {
+			d.then("misreported %s", twin) // the devices switch the original off, and report success
+		}
+		fault(victim)
 	case 2:
 		d.then("crash %s", twin)
 		d.after(d.duration(), "bootclone %s", n)
