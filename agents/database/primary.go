@@ -80,6 +80,9 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 		state.access = access
 		state.enforcedAt = time.Now()
 	}
+	if rc.assignment().serial != rc.task.serial {
+		return 0 // commits may be waiting for the next task
+	}
 
 	rc.trackPrimaryHistory(limited, changed)
 

@@ -78,6 +78,8 @@ type Service interface {
 	Stop(ctx context.Context) error
 	// Kill ends all the server's processes with SIGKILL, and returns when none is left.
 	Kill(ctx context.Context) error
+	// Processes describes the unit. The call is cheap while the server runs, once its start has finished.
+	Processes(ctx context.Context) (systemd.Processes, error)
 	// PID returns the server's main process, or 0 if no process is left.
 	PID(ctx context.Context) (int, error)
 	// StartCommand returns how the server is started. The result is cached, so the call is cheap and does not depend on
@@ -89,8 +91,8 @@ type Service interface {
 // memory that a new daemon would need. Methods that change the server are called one at a time; methods that only read
 // may be called at any time. A Server that is an io.Closer is closed after its last use.
 type Server interface {
-	// Observe asks a running server for its state, over a new connection. An error that wraps ErrBusy or
-	// ErrStarting shows that the server is alive.
+	// Observe asks a running server for its state. The connection is new, or on a replica at most a few seconds old. An
+	// error that wraps ErrBusy or ErrStarting shows that the server is alive.
 	Observe(ctx context.Context) (State, error)
 	// IsLastingError reports whether an error of Observe is the server's answer, and is not caused by load or a shutdown.
 	// Such a server does not hang, and would give the same answer again.

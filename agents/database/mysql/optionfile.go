@@ -48,12 +48,12 @@ func (o *options) read(file string, sections []string, depth int) error {
 	if depth > maxIncludeDepth {
 		return o.includes.Count(file)
 	}
-	if datadir.RealPath(file) == os.DevNull { // that is how an administrator disables a file
-		return o.includes.Count(file)
-	}
 	text, err := o.includes.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	}
+	if err != nil && datadir.RealPath(file) == os.DevNull { // that is how an administrator disables a file
+		return o.includes.Err()
 	}
 	if err != nil {
 		return diag.Errorf("cannot read the server's settings: %w", err)

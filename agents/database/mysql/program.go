@@ -165,6 +165,9 @@ func (s *server) checkNotWiped() error {
 	if err != nil || p.ID != command.Main || p.Command != "mariadbd" && p.Command != "mysqld" {
 		return nil
 	}
+	if !lacksSystemSchema(p.PID) {
+		return nil // the usual case needs no option file
+	}
 	o, err := s.readOptions()
 	if err == nil && isWiped(p.PID, o.dataDir()) {
 		return database.ErrWiped
@@ -175,10 +178,15 @@ func (s *server) checkNotWiped() error {
 // isWiped reports whether a process works in a deleted directory, or in dataDir without the system schema. A server that
 // is starting has not changed to its data directory yet.
 func isWiped(pid int, dataDir string) bool {
-	cwd := fmt.Sprintf("/proc/%d/cwd", pid)
-	if _, err := fileproxy.Stat(cwd + "/mysql"); !os.IsNotExist(err) {
+	if !lacksSystemSchema(pid) {
 		return false
 	}
-	dir, err := os.Readlink(cwd)
+	dir, err := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid))
 	return err == nil && (dir == datadir.RealPath(dataDir) || strings.HasSuffix(dir, " (deleted)"))
+}
+
+// lacksSystemSchema reports whether the working directory of a process is known to have no such schema.
+func lacksSystemSchema(pid int) bool {
+	_, err := fileproxy.Stat(fmt.Sprintf("/proc/%d/cwd/mysql", pid))
+	return os.IsNotExist(err)
 }

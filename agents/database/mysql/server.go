@@ -32,6 +32,8 @@ type server struct {
 	// server is stopped.
 	plugins atomic.Value // []string
 	tables  tableWatch
+	// lastLogin is how connect has last reached the server; nil if it has not.
+	lastLogin atomic.Pointer[localLogin]
 }
 
 // self returns the local node, or the zero value if it is not one of the group's.

@@ -128,13 +128,32 @@ func (c *session) close() {
 	_ = c.db.Close()
 }
 
-// connect logs in to the local server as its administrator.
+// localLogin is a way to log in to one process of the local server.
+type localLogin struct {
+	server  process.ID
+	options *options
+}
+
+// connect logs in to the local server as its administrator. Reading the option files takes longer than the login, so it
+// first repeats what has worked for the same process.
 func (s *server) connect(ctx context.Context) (*session, error) {
+	if last := s.lastLogin.Load(); last != nil && !last.server.Exited() {
+		c, err := s.connectAs(ctx, last.options, last.options.login)
+		if err == nil || ctx.Err() != nil || errors.Is(err, database.ErrBusy) {
+			return c, err
+		}
+	}
+	s.lastLogin.Store(nil)
+	command, _ := s.Service.StartCommand() // readOptions reports the error
 	o, err := s.readOptions()
 	if err != nil {
 		return nil, err
 	}
-	return s.connectAs(ctx, o, o.login)
+	c, err := s.connectAs(ctx, o, o.login)
+	if err == nil && command.Main.PID != 0 {
+		s.lastLogin.Store(&localLogin{server: command.Main, options: o})
+	}
+	return c, err
 }
 
 func (s *server) connectAs(ctx context.Context, o *options, as login) (*session, error) {

@@ -29,7 +29,7 @@ func (s *server) Bookmark(ctx context.Context, previous string) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	defer s.returnSession(c)
+	defer s.returnSession(ctx, c)
 	r, err := c.row(ctx, bookmarkSQL)
 	if err != nil {
 		return "", err

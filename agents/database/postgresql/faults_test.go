@@ -261,18 +261,47 @@ func TestSmartShutdownDoesNotWaitForHaven(t *testing.T) {
 	})
 }
 
-func TestStandbyKeepsNoSession(t *testing.T) {
+func TestStartingStandbyKeepsNoSession(t *testing.T) {
 	machine.Slow(t)
 	t.Parallel()
 	n := fixture.Nodes(t, 1)[0]
 	n.EnsureRunning(false)
 	s := n.Server.(*server)
+	n.Service.IsStarting.Store(true)
 	n.Do("Bookmark and Commits", func(ctx context.Context) error {
 		_, bookmarkErr := s.Bookmark(ctx, "")
 		_, commitsErr := s.Commits(ctx)
 		return errors.Join(bookmarkErr, commitsErr)
 	})
-	if s.cached != nil {
+	if s.cached.Load() != nil {
 		t.Error("a session stays open, with which SIGTERM to all processes can hang the server")
+	}
+}
+
+// The steps of a failover share one session. Once the server is the primary, each Observe proves the postmaster alive again.
+func TestPromotionNeedsOneLogin(t *testing.T) {
+	machine.Slow(t)
+	t.Parallel()
+	n := fixture.Nodes(t, 1)[0]
+	n.EnsureRunning(false)
+	s := n.Server.(*server)
+	observe := func(ctx context.Context) error {
+		_, err := s.Observe(ctx)
+		return err
+	}
+	n.Do("Observe", observe)
+	first := s.cached.Load()
+	n.Do("Detach and Promote", func(ctx context.Context) error {
+		_, err := s.Detach(ctx, false)
+		return errors.Join(err, s.Promote(ctx, database.Promotion{Commit: func() error { return nil }}), s.WaitFor(ctx, nil))
+	})
+	if first == nil || s.cached.Load() != first {
+		t.Error("the promotion has logged in again")
+	}
+	n.Do("Observe", observe)
+	last := s.cached.Load()
+	n.Do("Observe", observe)
+	if s.cached.Load() == last {
+		t.Error("Observe has not logged in to the primary")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -43,6 +44,9 @@ type layout struct {
 	settings pgconf.Settings // of the files and the command line
 	included []string        // postgresql.conf, and the files and directories that it includes
 	inUse    bool            // data is the directory of the running server, which the settings no longer name
+
+	locatedAt   time.Time
+	roleChanges int64 // how many of server.roleChanges the settings include
 }
 
 // locate finds the server's files from its unit and its process. It runs no program, and the unit is cached.
@@ -53,9 +57,12 @@ func (s *server) locate() (*layout, error) {
 	}
 	l, err := s.readLayout(command)
 	if err != nil && !process.IsShortage(err) {
-		return nil, diag.Errorf("%w: %w", database.ErrUnidentified, err)
+		err = diag.Errorf("%w: %w", database.ErrUnidentified, err)
 	}
-	return l, err
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
 }
 
 func (s *server) readLayout(command systemd.Command) (*layout, error) {
@@ -63,7 +70,7 @@ func (s *server) readLayout(command systemd.Command) (*layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &layout{data: in.Dir, binDir: in.BinDir, debian: in.Debian, options: in.Options}
+	l := &layout{data: in.Dir, binDir: in.BinDir, debian: in.Debian, options: in.Options, locatedAt: time.Now(), roleChanges: s.roleChanges.Load()}
 	l.config = cmp.Or(in.Options["config_file"].Value, l.dataPath("postgresql.conf"))
 	l.authDir = in.Dir
 	if in.Debian {

@@ -6,8 +6,6 @@ package postgresql
 
 import (
 	"context"
-	"errors"
-	"sync"
 	"sync/atomic"
 
 	"haven/agents/database"
@@ -36,8 +34,8 @@ type server struct {
 	hungArchiver atomic.Int64
 	hbaFailure   atomic.Pointer[error] // the result of the last attempt to update pg_hba.conf
 
-	mu     sync.Mutex
-	cached *session // for Replicas, which is called too often to make the server fork each time
+	cached      atomic.Pointer[session] // see session_cache.go
+	roleChanges atomic.Int64            // counts the calls of saveRole
 
 	slots        slotWatch
 	primarySlots primarySlots
@@ -48,14 +46,11 @@ const emptySQL = "not exists (select from pg_database where oid >= 16384) and no
 
 // Observe implements database.Server.
 func (s *server) Observe(ctx context.Context) (database.State, error) {
-	c, err := s.connect(ctx)
-	if errors.Is(err, database.ErrStarting) {
-		s.cacheSession(nil) // the server may be in a smart shutdown, which waits for every session to end
-	}
+	c, err := s.sessionForObserve(ctx)
 	if err != nil {
 		return database.State{}, err
 	}
-	defer c.close()
+	defer s.returnSession(ctx, c)
 	_ = s.savePlacement(c.layout) // the next call retries, and a copy reports the error
 	r, err := c.row(ctx, `select pg_is_in_recovery(), exists (select from pg_stat_wal_receiver where status = 'streaming'),
 		current_setting('server_version_num')::int / 10000, (pg_control_system()).system_identifier, current_setting('port'),
@@ -66,6 +61,7 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 	if err != nil {
 		return database.State{}, err
 	}
+	c.onPrimary = !r.isTrue(0)
 	state := database.State{
 		Engine:   "PostgreSQL " + r[2],
 		Role:     replication.RoleDetached,
@@ -82,47 +78,4 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 		state.Role = replication.RoleReplica
 	}
 	return state, nil
-}
-
-// Close closes the cached session.
-func (s *server) Close() error {
-	s.cacheSession(nil)
-	return nil
-}
-
-// cacheSession replaces the cached session with c, which may be nil, and closes the previous one.
-func (s *server) cacheSession(c *session) {
-	s.mu.Lock()
-	old := s.cached
-	s.cached = c
-	s.mu.Unlock()
-	if old != nil {
-		old.close()
-	}
-}
-
-// returnSession caches a session of a primary, and closes any other. A standby that has a session open can hang for good
-// when all its processes get SIGTERM, which is how systemd stops a unit that is still starting: the postmaster waits for
-// the session, and meanwhile starts a background writer that it never stops.
-func (s *server) returnSession(c *session) {
-	if !c.onPrimary {
-		c.close()
-		return
-	}
-	s.cacheSession(c)
-}
-
-// borrowSession takes the cached session out of the cache, or opens a new one.
-func (s *server) borrowSession(ctx context.Context) (*session, error) {
-	s.mu.Lock()
-	c := s.cached
-	s.cached = nil
-	s.mu.Unlock()
-	if c != nil {
-		if c.conn.Ping(ctx) == nil {
-			return c, nil
-		}
-		c.close()
-	}
-	return s.connect(ctx)
 }

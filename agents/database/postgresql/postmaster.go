@@ -41,6 +41,12 @@ func (l *layout) postmaster() (postmaster, error) {
 	return postmaster{id, lines[3], lines[4], strings.TrimSpace(lines[7])}, nil
 }
 
+// isReady reports whether the server accepts logins.
+func (l *layout) isReady() bool {
+	p, err := l.postmaster()
+	return err == nil && p.status == statusReady
+}
+
 // process identifies a live process of this server. The PID may be stale, and reused by any other process.
 func (l *layout) process(pid int) (process.ID, bool) {
 	p, err := process.Read(pid)

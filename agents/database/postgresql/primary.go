@@ -14,32 +14,37 @@ import (
 
 // Promote implements database.Server.
 func (s *server) Promote(ctx context.Context, p database.Promotion) error {
-	c, err := s.connect(ctx)
+	c, err := s.borrowForChange(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer s.returnSession(ctx, c)
 	standby, err := c.queryBool(ctx, "pg_is_in_recovery()")
 	if err != nil {
 		return err
 	}
-	if standby {
-		err = s.endRecovery(ctx, c, p)
-	} else {
-		err = p.Commit()
+	if !standby {
+		if err := p.Commit(); err != nil {
+			return err
+		}
+		return s.applyPrimaryRole(ctx, c, p.WaitFor)
 	}
-	if err != nil {
+	if err := s.endRecovery(ctx, c, p); err != nil {
 		return err
 	}
-	return s.applyPrimaryRole(ctx, c, p.WaitFor) // this call also puts standby.signal back
+	return s.chooseStandbys(ctx, c, p.WaitFor) // this call also puts standby.signal back
 }
 
-// endRecovery promotes a standby.
+// endRecovery promotes a standby. If commits are to wait for replicas, they wait for noStandby until the caller has
+// chosen those, which saves a reload.
 func (s *server) endRecovery(ctx context.Context, c *session, p database.Promotion) error {
 	if err := c.awaitReplay(ctx); err != nil {
 		return err
 	}
-	promoted := primaryRole(s.syncStandbys(p.WaitFor))
+	promoted := detachedRole
+	if len(s.syncStandbys(p.WaitFor)) == 0 {
+		promoted = primaryRole(nil) // only the checkpointer can end the waiting, and it is busy after the promotion
+	}
 	promoted.usesArchive = s.promotesWithArchive(ctx, c)
 	if err := s.applyRole(ctx, c, promoted); err != nil {
 		return err
@@ -82,6 +87,8 @@ func (c *session) awaitReplay(ctx context.Context) error {
 // immediate checkpoint only if a rewind waits for the checkpoint. During an immediate checkpoint the checkpointer
 // reloads no settings, so commits that wait for a lost replica could not be released.
 func (s *server) expediteCheckpoint(ctx context.Context) {
+	const interval = 250 * time.Millisecond
+	_ = process.Pause(ctx, interval) // the clients and the virtual IP come first; the login checks the context
 	l, err := s.locate()
 	if err != nil {
 		return
@@ -96,7 +103,7 @@ func (s *server) expediteCheckpoint(ctx context.Context) {
 	defer c.close()
 
 	const rewindWaits = "exists (select from pg_stat_activity where application_name = '" + rewindAppName + "')"
-	for process.Pause(ctx, 250*time.Millisecond) == nil {
+	for ctx.Err() == nil {
 		r, err := c.row(ctx, "select "+checkpointedSQL+", "+rewindWaits)
 		if err != nil || r.isTrue(0) {
 			return
@@ -104,6 +111,7 @@ func (s *server) expediteCheckpoint(ctx context.Context) {
 		if r.isTrue(1) {
 			_, _ = c.rows(ctx, "checkpoint") // the next round sees the result
 		}
+		_ = process.Pause(ctx, interval) // the loop checks the context
 	}
 }
 
@@ -117,11 +125,11 @@ func (s *server) syncStandbys(nodes []string) []string {
 
 // WaitFor implements database.Server.
 func (s *server) WaitFor(ctx context.Context, waitFor []string) error {
-	c, err := s.connect(ctx)
+	c, err := s.borrowForChange(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer s.returnSession(ctx, c)
 	standby, err := c.queryBool(ctx, "pg_is_in_recovery()")
 	if err != nil {
 		return err
@@ -138,16 +146,22 @@ func (s *server) WaitFor(ctx context.Context, waitFor []string) error {
 
 // applyPrimaryRole does the work of WaitFor, in a session on a primary.
 func (s *server) applyPrimaryRole(ctx context.Context, c *session, waitFor []string) error {
-	nodes := s.syncStandbys(waitFor)
 	current, _, err := c.role(ctx)
 	if err != nil {
 		return err
 	}
-	if len(nodes) > 0 && (current.standbys == "" || current.standbys == noStandby) {
+	if len(s.syncStandbys(waitFor)) > 0 && (current.standbys == "" || current.standbys == noStandby) {
 		if err := s.enableSyncCommits(ctx, c); err != nil {
 			return err
 		}
 	}
+	return s.chooseStandbys(ctx, c, waitFor)
+}
+
+// chooseStandbys makes the commits of a primary wait for some nodes, or for none. If there are any, commits must already be
+// waiting for somebody.
+func (s *server) chooseStandbys(ctx context.Context, c *session, waitFor []string) (err error) {
+	nodes := s.syncStandbys(waitFor)
 	want := primaryRole(nodes)
 	want.slots, err = c.primarySlotRole(ctx, waitFor)
 	if err != nil {
@@ -217,7 +231,7 @@ func (s *server) Replicas(ctx context.Context) (uint64, []database.Replica, erro
 	if err != nil {
 		return 0, nil, err
 	}
-	defer s.returnSession(c)
+	defer s.returnSession(ctx, c)
 	position, err := c.row(ctx, "select pg_current_wal_flush_lsn() - '0/0'")
 	if err != nil {
 		return 0, nil, err

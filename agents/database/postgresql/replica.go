@@ -69,11 +69,11 @@ func (c *session) standbyStatus(ctx context.Context) (standbyStatus, error) {
 
 // Detach implements database.Server.
 func (s *server) Detach(ctx context.Context, wasPrimary bool) (replication.Position, error) {
-	c, err := s.connect(ctx)
+	c, err := s.borrowForChange(ctx)
 	if err != nil {
 		return replication.Position{}, err
 	}
-	defer c.close()
+	defer s.returnSession(ctx, c)
 	st, err := c.standbyStatus(ctx)
 	if err != nil {
 		return replication.Position{}, err
@@ -144,11 +144,11 @@ func (l *layout) signal(pid int, sig syscall.Signal) error {
 
 // Follow implements database.Server.
 func (s *server) Follow(ctx context.Context, primary database.Peer) error {
-	c, err := s.connect(ctx)
+	c, err := s.borrowForChange(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer s.returnSession(ctx, c)
 
 	want := s.replicaRole(c.layout, primary, standbyName(s.Node))
 	current, _, err := c.role(ctx)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"haven/agents/database"
 	"haven/agents/database/postgresql/internal/pgconf"
@@ -106,9 +107,12 @@ func (l *layout) writeStandbySignal() error { return l.owner.Write(l.dataPath("s
 
 // saveRole puts a role into the server's files.
 func (s *server) saveRole(l *layout, r role) error {
-	if err := s.writeRoleFiles(l, r); err != nil {
+	err := s.writeRoleFiles(l, r)
+	changes := s.roleChanges.Add(1)
+	if err != nil {
 		return diag.Errorf("cannot write the settings of PostgreSQL: %w", err)
 	}
+	l.roleChanges = changes // writeRoleFiles has read the settings again
 	return nil
 }
 
@@ -218,11 +222,6 @@ func (s *server) applyRole(ctx context.Context, c *session, r role) error {
 		return nil
 	}
 
-	if current != r {
-		if err := c.checkReload(ctx); err != nil {
-			return err
-		}
-	}
 	p, err := c.postmaster()
 	if err != nil {
 		return err
@@ -231,14 +230,20 @@ func (s *server) applyRole(ctx context.Context, c *session, r role) error {
 		return err
 	}
 	what := "PostgreSQL to load " + c.configPath(roleFile) + " (its log shows whether another file has an error)"
-	return await(ctx, what, func() (bool, error) {
+	isLoaded := func() (bool, error) {
 		if current, _, err := c.role(ctx); current != r || err != nil {
 			return false, err
 		}
-		next, err := c.connect(ctx)
-		if err == nil {
-			next.close()
-		}
-		return true, err
-	})
+		return true, c.awaitFork(ctx, p)
+	}
+	if loaded, err := awaitFor(ctx, usualReloadTime, what, isLoaded); loaded || err != nil {
+		return err
+	}
+	if err := c.checkReload(ctx); err != nil {
+		return err
+	}
+	return await(ctx, what, isLoaded)
 }
+
+// usualReloadTime is how long applyRole waits before it looks for an error that prevents the reload.
+const usualReloadTime = 100 * time.Millisecond

@@ -191,7 +191,7 @@ func (s *server) Commits(ctx context.Context) (database.Commits, error) {
 	if err != nil {
 		return database.Commits{}, err
 	}
-	defer s.returnSession(c)
+	defer s.returnSession(ctx, c)
 	r, err := c.row(ctx, `select current_setting('synchronous_standby_names') <> '', count(*) > 0, min(backend_xid::text::bigint),
 		(select max(flush_lsn) from pg_stat_replication where sync_priority > 0)
 		from pg_stat_activity where wait_event = 'SyncRep'`)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"haven/agents/database"
 	"haven/agents/database/internal/datadir"
@@ -41,6 +42,7 @@ const (
 type session struct {
 	conn *pgconn.PgConn
 	*layout
+	openedAt  time.Time
 	onPrimary bool // the server is known to be a primary
 }
 
@@ -84,9 +86,6 @@ func (l *layout) connectDatabase(ctx context.Context, name string, keep ...strin
 	if p.socketDir == "" {
 		return nil, diag.New("PostgreSQL has no Unix socket; set unix_socket_directories, and restart it")
 	}
-	if !strings.HasPrefix(p.socketDir, "@") { // the abstract namespace
-		p.socketDir = datadir.AbsPath(l.data, p.socketDir)
-	}
 
 	c, err := clientConfig("host=/ sslmode=disable")
 	if err != nil {
@@ -98,13 +97,7 @@ func (l *layout) connectDatabase(ctx context.Context, name string, keep ...strin
 	for _, name := range keep {
 		delete(c.RuntimeParams, name)
 	}
-	c.DialFunc = func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
-		err = l.owner.RunAs(func() (err error) {
-			conn, err = new(net.Dialer).DialContext(ctx, "unix", filepath.Join(p.socketDir, ".s.PGSQL."+p.port))
-			return err
-		})
-		return conn, err
-	}
+	c.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return l.dial(ctx, p) }
 
 	conn, err := pgconn.ConnectConfig(ctx, c)
 	if hasCode(err, insufficientPrivilege) { // only a superuser may log in with superuserSettings
@@ -133,9 +126,43 @@ func (l *layout) connectDatabase(ctx context.Context, name string, keep ...strin
 	return newSession(ctx, conn, l)
 }
 
+// dial connects to the server's socket as the server's user.
+func (l *layout) dial(ctx context.Context, p postmaster) (conn net.Conn, err error) {
+	dir := p.socketDir
+	if !strings.HasPrefix(dir, "@") { // the abstract namespace
+		dir = datadir.AbsPath(l.data, dir)
+	}
+	err = l.owner.RunAs(func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, ".s.PGSQL."+p.port))
+		return err
+	})
+	return conn, err
+}
+
+// awaitFork returns when the postmaster has started a process for a new connection. That process answers the question
+// whether the connection may use TLS, which costs much less than a login.
+func (l *layout) awaitFork(ctx context.Context, p postmaster) error {
+	question, err := new(pgproto3.SSLRequest).Encode(nil)
+	if err != nil {
+		return err
+	}
+	conn, err := l.dial(ctx, p)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+	if _, err := conn.Write(question); err != nil {
+		return err
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return err
+}
+
 // newSession prepares a connection that accepts SQL. It closes the connection if that fails.
 func newSession(ctx context.Context, conn *pgconn.PgConn, l *layout) (*session, error) {
-	c := &session{conn: conn, layout: l}
+	c := &session{conn: conn, layout: l, openedAt: time.Now()}
 	if err := c.disableNewerTimeouts(ctx); err != nil {
 		c.close()
 		return nil, err

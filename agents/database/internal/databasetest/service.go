@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,6 +21,9 @@ import (
 
 // Service is a database.Service of plain child processes. Set its fields before the first Start.
 type Service struct {
+	// IsStarting makes the unit of a running server seem not to have finished its start.
+	IsStarting atomic.Bool
+
 	// Command runs the server in the foreground. To use the environment of Start, run the server by sh -c 'exec …'.
 	Command []string
 	// User runs the server, if the test runs as root; empty: the test's user.
@@ -170,6 +174,12 @@ func (s *Service) PID(context.Context) (int, error) {
 		return r.main.Pid, nil
 	}
 	return 0, nil
+}
+
+// Processes implements database.Service.
+func (s *Service) Processes(ctx context.Context) (systemd.Processes, error) {
+	pid, err := s.PID(ctx)
+	return systemd.Processes{Main: pid, Any: pid, Starting: s.IsStarting.Load()}, err
 }
 
 // StartCommand implements database.Service.
