@@ -168,7 +168,8 @@ func (a *assessment) assessBlocked(g api.GroupStatus) {
 		Output:   outputOf(g),
 		Impact:   "a resource may still be active, so no other node may start the group",
 		Fix: lines("correct the cause; Haven retries a failed stop automatically",
-			"or verify that all its resources have stopped, then: haven resource cleanup "+phrase.Shell(g.Name)),
+			"or verify that all its resources have stopped, then: haven resource cleanup "+phrase.Shell(g.Name),
+			"last resort, if a resource cannot be stopped: reset its machine"),
 	})
 }
 

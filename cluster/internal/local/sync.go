@@ -79,8 +79,8 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	granted := g.GrantedTo(ln.Self)
 	if granted && ln.hasJoined() || ln.catchUp.trusts(g.Spec) {
 		def := g.Spec
-		if ln.consensus.Log.State.Node(ln.Self).Boot == ln.Options.Boot {
-			def = g.Definition(ln.Self) // an earlier resource list matters only until the next reboot
+		if ln.consensus.Log.State.Node(ln.Self).Boot == ln.Options.Boot && !ln.SurvivedFencing() {
+			def = g.Definition(ln.Self) // an earlier resource list matters only until the node reboots, or counts as fenced
 		}
 		outcome := lg.updateDefinition(def, granted)
 		if g.Removed() || !slices.Contains(g.Spec.Nodes, ln.Self) {

@@ -52,6 +52,7 @@ func (p *player) recover(lost string) {
 		p.followStatus(lost)
 		if round >= firstRoundWithForce {
 			p.takeLastResort()
+			p.resetFrozenNode()
 		}
 	}
 	p.judge(recovers, false, "the administrator has done what the status says, but %s", p.describeGroups())
@@ -183,6 +184,21 @@ func (p *player) takeLastResort() {
 			mayBeOnPurpose := p.hasRestored && strings.Contains(found.Cause, "may have been restored during a stop or maintenance")
 			if move := forcePattern.FindStringSubmatch(found.Fix); move != nil && (mayForce || mayBeOnPurpose) {
 				p.order("order " + node + " move " + move[1] + " " + move[2] + " force")
+				return
+			}
+		}
+	}
+}
+
+var frozenPattern = regexp.MustCompile(`(?s)is BLOCKED on (n\d)\n.*its writes are frozen\n.*reset its machine`)
+
+// resetFrozenNode follows the last resort for an outdated DRBD Primary, which can neither write nor be demoted.
+func (p *player) resetFrozenNode() {
+	for _, node := range p.consoles() {
+		for _, found := range health.Assess(*p.world.Status(node), nil).Problems {
+			if frozen := frozenPattern.FindStringSubmatch(found.Headline + "\n" + found.Cause + "\n" + found.Fix); frozen != nil {
+				p.do("crash " + frozen[1])
+				p.do("boot " + frozen[1])
 				return
 			}
 		}
