@@ -305,3 +305,31 @@ func TestPromotionNeedsOneLogin(t *testing.T) {
 		t.Error("Observe has not logged in to the primary")
 	}
 }
+
+// A promoted server that cannot reload its settings would make all commits wait for ever.
+func TestNoPromotionWithAnErrorInTheSettings(t *testing.T) {
+	machine.Slow(t)
+	t.Parallel()
+	n := fixture.Nodes(t, 1)[0]
+	n.EnsureRunning(false)
+	s := n.Server.(*server)
+	n.Do("Detach", func(ctx context.Context) error {
+		_, err := s.Detach(ctx, false)
+		return err
+	})
+	l, err := s.locate()
+	if err == nil {
+		err = l.owner.Write(l.autoFile(), "no setting at all\n")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	commit := func() error {
+		t.Error("the promotion can no longer be withdrawn")
+		return errors.New("too late")
+	}
+	err = s.Promote(t.Context(), database.Promotion{WaitFor: []string{"n2"}, Commit: commit})
+	if err == nil || !strings.Contains(err.Error(), "cannot reload") {
+		t.Errorf("the promotion has ended with: %v", err)
+	}
+}

@@ -88,7 +88,14 @@ func (s *server) editHBA(ctx context.Context, l *layout, edit func(string) strin
 	if err := l.owner.Write(file, text); err != nil {
 		return err
 	}
-	return s.Reload(ctx)
+	if err := s.Reload(ctx); err != nil {
+		return err
+	}
+	// A session that loaded the settings later than the postmaster could show applyRole a role that only that session has.
+	if p, err := l.postmaster(); err == nil && p.status == statusReady {
+		return l.awaitFork(ctx, p)
+	}
+	return nil
 }
 
 // inspectAdmission reports that admitPeers could not update pg_hba.conf.

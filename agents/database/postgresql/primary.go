@@ -49,6 +49,11 @@ func (s *server) endRecovery(ctx context.Context, c *session, p database.Promoti
 	if err := s.applyRole(ctx, c, promoted); err != nil {
 		return err
 	}
+	if promoted == detachedRole {
+		if err := c.checkCanReload(ctx); err != nil {
+			return err
+		}
+	}
 	gap := c.inheritBacklog(ctx)
 	if err := p.Commit(); err != nil {
 		return err
@@ -69,6 +74,19 @@ func (s *server) endRecovery(ctx context.Context, c *session, p database.Promoti
 	s.recordGap(c.inheritSwitchedSegment(ctx))
 	go s.expediteCheckpoint(context.WithoutCancel(ctx))
 	return nil
+}
+
+// checkCanReload returns an error if the server could not be told which standbys to wait for. Once it is promoted, the
+// former primary could no longer return instead.
+func (c *session) checkCanReload(ctx context.Context) error {
+	if err := c.checkReload(ctx); err != nil {
+		return err
+	}
+	p, err := c.postmaster()
+	if err != nil {
+		return err
+	}
+	return c.awaitFork(ctx, p)
 }
 
 // awaitReplay waits until a detached standby has replayed what it has received. pg_promote would wait for that too, but

@@ -192,7 +192,10 @@ func (s *server) ensurePrecedence(l *layout, r role, own map[string]string) erro
 		return err
 	}
 	include := pgconf.FormatLine("include_if_exists", roleFile) + " # added by Haven; keep it last\n"
-	return l.owner.Write(l.config, string(text)+"\n"+include)
+	if err := l.owner.Write(l.config, string(text)+"\n"+include); err != nil {
+		return err
+	}
+	return l.readSettings()
 }
 
 // role returns the role in effect in this session. stale means that pg_hba.conf has changed since the last reload.

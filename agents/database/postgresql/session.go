@@ -43,7 +43,8 @@ type session struct {
 	conn *pgconn.PgConn
 	*layout
 	openedAt  time.Time
-	onPrimary bool // the server is known to be a primary
+	idle      *time.Timer // see closeWhenIdle
+	onPrimary bool        // the server is known to be a primary
 }
 
 // row is a row of a result; NULL is empty.

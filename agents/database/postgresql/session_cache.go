@@ -2,7 +2,10 @@ package postgresql
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"haven/agents/database"
 )
 
 // A login makes the server start a process, whose first queries have to load the catalogs. That takes ten times as long as
@@ -14,15 +17,25 @@ const (
 	standbyLoginInterval = 3 * time.Second
 	// layoutLifetime is how long the steps of one change of roles share what has been read from the server's files.
 	layoutLifetime = 500 * time.Millisecond
+	// idleTimeout ends the session of a server that Haven has only probed, or no longer manages.
+	idleTimeout = 5 * time.Second
 )
 
 // sessionForObserve logs in again, which shows that the postmaster still works, unless a standby has shown that just now.
+// The old session stays in the cache meanwhile: if logins block, only that session can show that a primary still writes.
 func (s *server) sessionForObserve(ctx context.Context) (*session, error) {
-	c := s.cached.Swap(nil)
-	if c != nil && (c.onPrimary || time.Since(c.openedAt) > standbyLoginInterval) {
-		return s.replace(ctx, c)
+	old := s.cached.Swap(nil)
+	if old != nil && !old.onPrimary && time.Since(old.openedAt) < standbyLoginInterval {
+		return s.refresh(ctx, old)
 	}
-	return s.refresh(ctx, c)
+	if old != nil {
+		s.cacheSession(old)
+	}
+	c, err := s.connect(ctx)
+	if errors.Is(err, database.ErrStarting) {
+		s.cacheSession(nil) // the server may be in a smart shutdown, which waits for every session to end
+	}
+	return c, err
 }
 
 // borrowSession takes the cached session out of the cache, or opens a new one. Its layout may be as old as the session.
@@ -83,9 +96,25 @@ func (s *server) hasStarted(ctx context.Context) bool {
 
 // cacheSession replaces the cached session with c, which may be nil, and closes the previous one.
 func (s *server) cacheSession(c *session) {
+	if c != nil {
+		s.closeWhenIdle(c)
+	}
 	if old := s.cached.Swap(c); old != nil {
 		old.close()
 	}
+}
+
+// closeWhenIdle closes a session if it is in the cache after idleTimeout. Each call begins that time again.
+func (s *server) closeWhenIdle(c *session) {
+	if c.idle != nil {
+		c.idle.Reset(idleTimeout)
+		return
+	}
+	c.idle = time.AfterFunc(idleTimeout, func() {
+		if s.cached.CompareAndSwap(c, nil) {
+			c.close()
+		}
+	})
 }
 
 // Close closes the cached session.
