@@ -285,6 +285,11 @@ func (c *Coordinator) isReplaced(node string) bool {
 	return ns.Hardware.Differs(p.Hardware) || slices.Contains(c.consensus.DuplicateNodes(), node)
 }
 
+// hasOwnerInSameBoot reports whether a group has an owner whose machine has not been off since it joined.
+func (c *Coordinator) hasOwnerInSameBoot(g *state.Group) bool {
+	return g.Owner != "" && c.log.State.Node(g.Owner).Boot == c.consensus.LastBootOf(g.Owner)
+}
+
 // replacedBlocks returns a block for each group that the previous boot of a node may still run, if the new boot is on
 // another machine. These blocks cause no fencing, because a machine with the node's name is answering.
 //
@@ -295,7 +300,7 @@ func (c *Coordinator) replacedBlocks(node string, ns *state.Node) (blocks []stat
 	}
 	isOneOfTwo := len(c.log.State.Config.Voters()) == 2
 	for _, g := range c.log.State.OrderedGroups() {
-		mayHaveTaken := isOneOfTwo && slices.Contains(g.Spec.Nodes, node) && c.ownersReport(g).State != api.GroupRunning
+		mayHaveTaken := isOneOfTwo && slices.Contains(g.Spec.Nodes, node) && !c.hasOwnerInSameBoot(g)
 		if (mayHold(g, node) || mayHaveTaken) && c.requiredProof(g) != config.RequiresNothing {
 			block := api.BlockingFailure{Node: node, Boot: ns.Boot, Replaced: true}
 			blocks = append(blocks, state.GroupBlock{Group: g.Spec.Name, Block: block})
