@@ -49,7 +49,7 @@ SETUPS ?=           # a regular expression: only these setups of bench-incidents
 AT_ONCE ?= 2        # how many incidents it plays at a time,
 DEADTIME ?=         # and Haven's deadtime in those of NFS, if the emulator is too slow for the default
 LOAD ?= idle pgbench # of bench-databases
-LONG_RUNS ?= 0      # of bench-nfs under Pacemaker, and with an open file; 0: RUNS
+LONG_RUNS ?= 0      # of bench-nfs under Pacemaker, and with a locked file; 0: RUNS
 WRITE ?=            # 1: bench-incidents and bench-nfs update the published tables
 
 # The version that the scenarios upgrade to. apt must take it for the newer one.

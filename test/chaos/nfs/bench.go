@@ -44,7 +44,7 @@ func bench(ctx context.Context, o options) error {
 	r := newReport()
 	err := errors.Join(benchStalls(ctx, o, r), benchWork(ctx, o, r))
 	if err == nil && len(r.Stalls)+len(r.Work) == 0 {
-		return errors.New("-only matches no manager, and no row such as Haven-watchdog/power-cut/idle, Pacemaker/move/open-file or Haven/work")
+		return errors.New("-only matches no manager, and no row such as Haven-watchdog/power-cut/idle, Pacemaker/move/locked-file or Haven/work")
 	}
 	fmt.Print("\n" + r.stallTable() + "\n" + r.workTable())
 	return err
@@ -243,9 +243,9 @@ func (b *benchmark) prepare(ctx context.Context, r row) (err error) {
 		}
 	}
 	switch {
-	case r.openFile && b.held == nil:
-		b.held, err = b.idle[0].open("held", unix.O_RDWR)
-	case !r.openFile && b.held != nil:
+	case r.lockedFile && b.held == nil:
+		b.held, err = b.idle[0].openLocked("held")
+	case !r.lockedFile && b.held != nil:
 		err = b.held.close()
 		b.held = nil
 	}

@@ -56,7 +56,7 @@ func TestStagesAddUpToTheStall(t *testing.T) {
 
 func TestRowsCanBeChosen(t *testing.T) {
 	for pattern, want := range map[string]string{
-		"Haven":             "[move/idle move/idle move/open-file power-cut/idle power-cut/idle power-cut/open-file] [] []",
+		"Haven":             "[move/idle move/idle move/locked-file power-cut/idle power-cut/idle power-cut/locked-file] [] []",
 		".*/power-cut/idle": "[power-cut/idle power-cut/idle] [power-cut/idle power-cut/idle] [power-cut/idle]",
 	} {
 		only, err := campaign.Matching(pattern)

@@ -66,3 +66,16 @@ func (c *idleClient) verify() error {
 	}
 	return errors.Join(err, f.close())
 }
+
+// openLocked opens a file that no other client uses, and locks it.
+func (c *idleClient) openLocked(name string) (*file, error) {
+	f, err := c.open(name, unix.O_RDWR)
+	if err != nil {
+		return nil, err
+	}
+	granted, err := f.tryLock()
+	if err == nil && !granted {
+		err = fmt.Errorf("%s cannot lock %s", c.name, name)
+	}
+	return f, err
+}

@@ -51,7 +51,7 @@ func main() {
 func run(ctx context.Context) (err error) {
 	var o options
 	flag.IntVar(&o.runs, "bench", 0, "measure each stall this often, under Haven and under Pacemaker; -only chooses managers or rows")
-	flag.IntVar(&o.longRuns, "long", 0, "measure this often under Pacemaker, and with an open file; 0: as -bench")
+	flag.IntVar(&o.longRuns, "long", 0, "measure this often under Pacemaker, and with a locked file; 0: as -bench")
 	flag.BoolVar(&o.write, "write", false, "with -bench: put each result into test/bench/README.md")
 	incidents := flag.String("incidents", "", "play the incidents, and append their results to this file; -only chooses cells")
 	flag.StringVar(&o.deadtime, "deadtime", "", "with -incidents: Haven's deadtime, if the emulator is too slow for the default")

@@ -11,7 +11,7 @@ type manager struct {
 	name      string
 	setUp     func(lease time.Duration) string // returns a scenario
 	failovers []failover
-	hangs     []failover // these are measured without an open file
+	hangs     []failover // these are measured without a locked file
 	ready     string     // succeeds when all three members are online, and nothing is pending
 	armed     string     // succeeds on the owner when it has recorded what it needs to wake the writer up; may be empty
 	move      string     // to the node %s; it does not wait
@@ -69,13 +69,13 @@ var (
 // row is what a manager is measured with.
 type row struct {
 	failover
-	openFile bool // one of the idle clients holds a file open
+	lockedFile bool // one of the idle clients holds a lock
 }
 
 // String returns a name such as power-cut/idle.
 func (r row) String() string {
-	if r.openFile {
-		return r.name + "/open-file"
+	if r.lockedFile {
+		return r.name + "/locked-file"
 	}
 	return r.name + "/idle"
 }
@@ -94,14 +94,14 @@ func (m manager) rows() (rows []row) {
 }
 
 // plan returns a row for each measurement. only may match the manager's name, or keys. Pacemaker's rows and those with
-// an open file take longer, and have their own number of runs.
+// a locked file take longer, and have their own number of runs.
 func (m manager) plan(only *regexp.Regexp, runs, longRuns int) (plan []row) {
 	for _, r := range m.rows() {
 		if !only.MatchString(m.name) && !only.MatchString(m.key(r)) {
 			continue
 		}
 		count := runs
-		if r.openFile || m.name == pacemaker.name {
+		if r.lockedFile || m.name == pacemaker.name {
 			count = longRuns
 		}
 		for range count {

@@ -46,7 +46,7 @@ func (all results) print(out io.Writer) {
 		for _, r := range m.rows() {
 			runs := all[m.key(r)]
 			target := targetToWrite
-			if r.openFile || m.name == pacemaker.name {
+			if r.lockedFile || m.name == pacemaker.name {
 				target = math.Inf(1)
 			}
 			if len(runs) > 0 {
