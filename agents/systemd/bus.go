@@ -44,6 +44,8 @@ type bus interface {
 	// running scope.
 	Scope(ctx context.Context, unit, description string, pid int, done chan<- string) (job uint32, err error)
 	Attach(ctx context.Context, unit string, pid int) error
+	// StopFirst creates the unit that stops a service at the beginning of a shutdown.
+	StopFirst(ctx context.Context, unit, service string) error
 	// Companion creates a scope for this process that stops with the service and before it, and queues its start.
 	Companion(ctx context.Context, unit, description string, service state, done chan<- string) (job uint32, err error)
 	// Hold queues the start of an idle transient service that is ordered after the units and before the target.

@@ -291,6 +291,8 @@ func (c *fakeBus) Attach(_ context.Context, name string, pid int) error {
 	return err
 }
 
+func (c *fakeBus) StopFirst(context.Context, string, string) error { return errors.ErrUnsupported }
+
 func (c *fakeBus) Companion(context.Context, string, string, state, chan<- string) (uint32, error) {
 	return 0, errors.ErrUnsupported // the scenario systemd-restart-fails tests it with the real systemd
 }

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"net/netip"
 	"time"
 
 	"haven/cluster/api"
@@ -56,6 +57,12 @@ type (
 	SetLifetime struct {
 		Group string
 		Kind  Lifetime
+	}
+
+	// LimitDrain shortens a drain, whose connections are reset when Limit has passed since the stop of the address.
+	LimitDrain struct {
+		Address netip.Addr
+		Limit   time.Duration
 	}
 
 	// Fence makes sure that a node is off, and is answered by FenceResult. The devices are tried level by level, until all
@@ -217,6 +224,8 @@ func (Cancel) effect() {}
 func (NodeLease) effect() {}
 
 func (SetLifetime) effect() {}
+
+func (LimitDrain) effect() {}
 
 func (Fence) effect() {}
 

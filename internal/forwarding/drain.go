@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"haven/internal/tcp"
@@ -27,11 +28,13 @@ type drain struct {
 	beacon *beacon
 	filter *filter
 	anchor *anchor
+	limit  atomic.Int64 // the present value of Limit
 }
 
 // newDrain does all that can be done while the node still has the address.
 func newDrain(a Address) (_ *drain, err error) {
 	d := &drain{Address: a}
+	d.limit.Store(int64(a.Limit))
 	defer func() {
 		if err != nil {
 			d.close()
@@ -63,13 +66,14 @@ func newDrain(a Address) (_ *drain, err error) {
 func (d *drain) accept() error { return d.anchor.addLocalRoute(d.IP) }
 
 func (d *drain) run(ctx context.Context, publish func(Progress)) {
-	left := Progress{Until: time.Now().Add(d.Limit)}
-	lastAsked := time.Now()
+	began := time.Now()
+	left := Progress{Until: began.Add(d.Limit)}
+	lastAsked := began
 	var firstAsked time.Time
 	var owner message
 	tick := time.NewTicker(askInterval)
 	defer tick.Stop()
-	counter := counter{ip: d.IP, began: time.Now()}
+	counter := counter{ip: d.IP, began: began}
 
 	for {
 		select {
@@ -91,7 +95,7 @@ func (d *drain) run(ctx context.Context, publish func(Progress)) {
 		case <-tick.C:
 		}
 
-		left.Connections = counter.count()
+		left = Progress{Connections: counter.count(), Until: began.Add(time.Duration(d.limit.Load()))}
 		publish(left)
 		isSettled := !firstAsked.IsZero() && time.Since(firstAsked) > settleTime
 		if left.Connections == 0 && isSettled || time.Now().After(left.Until) || time.Since(lastAsked) > abandonTimeout {
@@ -187,6 +191,7 @@ func listConnections(ip netip.Addr, states tcp.States) (found []tcp.Connection, 
 		return nil, err
 	}
 	defer table.Close()
+	table.WithRedirected = true
 	err = table.EachServed([]netip.Addr{ip}, states, func(c tcp.Connection) bool {
 		found = append(found, c)
 		return true

@@ -118,7 +118,9 @@ func (f *forward) record(m message) {
 	case m.left.Until.IsZero():
 		delete(f.targets, m.from)
 	case isKnown:
-		m.left.Until = earlier.left.Until // the delay of each answer would change it a little
+		if earlier.left.Until.Sub(m.left.Until) < time.Second {
+			m.left.Until = earlier.left.Until // the delay of each answer would change it a little
+		}
 		f.targets[m.from] = m
 	case len(f.targets) < maxTargets:
 		f.targets[m.from] = m

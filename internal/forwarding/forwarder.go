@@ -73,8 +73,9 @@ type session struct {
 type Forwarder struct {
 	// Report, if not nil, gets what a group's former owners have left, whenever that changes. It must not block.
 	Report func(group string, left Progress)
-	// ReportDrain, if not nil, is told when this node begins and ceases to drain an address. It must not block.
-	ReportDrain func(ip netip.Addr, drains bool)
+	// ReportDrain, if not nil, is told when this node begins to drain an address, and with a limit of 0 when it ceases to.
+	// It must not block.
+	ReportDrain func(group string, ip netip.Addr, limit time.Duration)
 
 	mu       sync.Mutex
 	sessions map[netip.Addr]*session
@@ -130,6 +131,17 @@ func (f *Forwarder) End(ip netip.Addr) {
 func (f *Forwarder) EndForwarding(ip netip.Addr) {
 	if s := f.sessionOf(ip); s != nil && s.isForwarding() {
 		s.end()
+	}
+}
+
+// LimitDrain replaces Address.Limit if this node drains the address. It does not block.
+func (f *Forwarder) LimitDrain(ip netip.Addr, limit time.Duration) {
+	s := f.sessionOf(ip)
+	if s == nil {
+		return
+	}
+	if d, isDrain := s.role.(*drain); isDrain {
+		d.limit.Store(int64(limit))
 	}
 }
 
@@ -261,10 +273,10 @@ func (f *Forwarder) begin(a Address, r role) {
 func (f *Forwarder) change(s *session, apply func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	before, drained := f.forwarded(s.Group), f.drains(s.IP)
+	before, limitBefore := f.forwarded(s.Group), f.drainLimit(s.IP)
 	apply()
-	if drains := f.drains(s.IP); drains != drained && f.ReportDrain != nil {
-		f.ReportDrain(s.IP, drains)
+	if limit := f.drainLimit(s.IP); limit != limitBefore && f.ReportDrain != nil {
+		f.ReportDrain(s.Group, s.IP, limit)
 	}
 	if after := f.forwarded(s.Group); after != before && f.Report != nil {
 		f.Report(s.Group, after)
@@ -281,8 +293,11 @@ func (f *Forwarder) forwarded(group string) (left Progress) {
 	return left
 }
 
-// drains reports whether this node drains an address. The caller holds mu.
-func (f *Forwarder) drains(ip netip.Addr) bool {
-	s := f.sessions[ip]
-	return s != nil && !s.isForwarding()
+// drainLimit returns the limit with which this node has begun to drain an address, or 0 if it does not drain it. The caller
+// holds mu.
+func (f *Forwarder) drainLimit(ip netip.Addr) time.Duration {
+	if s := f.sessions[ip]; s != nil && !s.isForwarding() {
+		return s.Limit
+	}
+	return 0
 }

@@ -15,44 +15,67 @@ import (
 	"haven/internal/rawnetlink"
 )
 
-// EachPublished calls visit for the established connections that destination NAT forwards to a container on this host,
-// as for a port that Docker or Podman has published, until visit returns false. Local is the address that the client
-// has connected to. Connections to other machines are left out, because they can outlive this host.
+// eachPublished calls visit for the connections that destination NAT forwards to a container on this host, as for a port
+// that Docker or Podman has published, until visit returns false. Local is the address that the client has connected to.
+// Connections to other machines are left out, because they can outlive this host.
 //
 // The message is built by hand, because netlink.ConntrackTableList has no filter, and keeps the whole table in memory.
-func EachPublished(visit func(Connection) bool) error {
+func (t *Table) eachPublished(addresses []netip.Addr, states States, visit func(Connection) bool) error {
 	if trackedConnections() == 0 {
 		return nil
 	}
-	subnets, err := containerSubnets()
+	list := containerSubnets
+	if t.WithRedirected {
+		list = func() ([]netip.Prefix, error) { return localDestinations(addresses...) }
+	}
+	subnets, err := list()
 	if err != nil || len(subnets) == 0 {
 		return err
 	}
 	return eachTranslated(destinationNAT, func(message []byte) bool {
-		c, server, ok := parseTracked(message)
+		c, server, ok := parseTracked(message, states)
 		return !ok || !isInAny(subnets, server) || visit(c)
 	})
 }
 
-// IsTranslatedForOthers reports whether NAT uses an address for an established connection that EachServed does not list.
+// IsTranslatedForOthers reports whether NAT uses an address for an established connection of another machine.
 func IsTranslatedForOthers(ip netip.Addr) (found bool, err error) {
 	if trackedConnections() == 0 {
 		return false, nil
 	}
-	subnets, err := containerSubnets()
+	local, err := localDestinations(ip)
 	if err != nil {
 		return false, err
 	}
 	visit := func(message []byte) bool {
-		c, server, ok := parseTracked(message)
+		c, server, ok := parseTracked(message, Connected)
 		_, repliesTo := parseTuple(trackedEntry(message)[nl.CTA_TUPLE_REPLY])
-		isDestination := c.Local.Addr() == ip && server != ip && !isInAny(subnets, server)
+		isDestination := c.Local.Addr() == ip && !isInAny(local, server)
 		isSource := repliesTo.Addr() == ip && c.Remote.Addr() != ip
 		found = found || ok && (isDestination || isSource)
 		return !found
 	}
 	err = errors.Join(eachTranslated(destinationNAT, visit), eachTranslated(sourceNAT, visit))
 	return found, err
+}
+
+// localDestinations returns the addresses of this host and of its containers, and some that the host may have given up.
+func localDestinations(former ...netip.Addr) ([]netip.Prefix, error) {
+	local, err := containerSubnets()
+	if err != nil {
+		return nil, err
+	}
+	view, err := network.Shared()
+	if err != nil {
+		return nil, err
+	}
+	for _, ip := range former {
+		local = append(local, netip.PrefixFrom(ip, ip.BitLen()))
+	}
+	for _, a := range view.Select(func(network.Address) bool { return true }) {
+		local = append(local, netip.PrefixFrom(a.IP, a.IP.BitLen()))
+	}
+	return local, nil
 }
 
 func isInAny(subnets []netip.Prefix, ip netip.Addr) bool {
@@ -112,11 +135,20 @@ func containerSubnets() ([]netip.Prefix, error) {
 	return subnets, nil
 }
 
-// parseTracked returns an established TCP connection as its client sees it, and the address that answers the client.
-func parseTracked(message []byte) (c Connection, server netip.Addr, ok bool) {
+// trackedStates has the state of a socket that is closest to each state of the connection tracking.
+var trackedStates = map[uint8]States{
+	nl.TCP_CONNTRACK_SYN_RECV:    1 << unix.BPF_TCP_SYN_RECV,
+	nl.TCP_CONNTRACK_ESTABLISHED: 1 << unix.BPF_TCP_ESTABLISHED,
+	nl.TCP_CONNTRACK_FIN_WAIT:    Closing,
+	nl.TCP_CONNTRACK_CLOSE_WAIT:  HalfClosed,
+	nl.TCP_CONNTRACK_LAST_ACK:    Closing,
+}
+
+// parseTracked returns a TCP connection in one of the states as its client sees it, and the address that answers the client.
+func parseTracked(message []byte, states States) (c Connection, server netip.Addr, ok bool) {
 	entry := trackedEntry(message)
 	state := attributes(attributes(entry[nl.CTA_PROTOINFO])[nl.CTA_PROTOINFO_TCP])[nl.CTA_PROTOINFO_TCP_STATE]
-	if len(state) != 1 || state[0] != nl.TCP_CONNTRACK_ESTABLISHED {
+	if len(state) != 1 || trackedStates[state[0]]&states == 0 {
 		return c, server, false
 	}
 	c.Remote, c.Local = parseTuple(entry[nl.CTA_TUPLE_ORIG])

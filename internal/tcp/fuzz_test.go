@@ -9,7 +9,7 @@ func FuzzMessages(f *testing.F) {
 	f.Add(make([]byte, 72))
 	f.Fuzz(func(t *testing.T, message []byte) {
 		parseSocket(message)
-		if c, _, ok := parseTracked(message); ok && !(c.Local.IsValid() && c.Remote.IsValid()) {
+		if c, _, ok := parseTracked(message, Connected); ok && !(c.Local.IsValid() && c.Remote.IsValid()) {
 			t.Errorf("%+v", c)
 		}
 	})

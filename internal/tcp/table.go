@@ -76,6 +76,9 @@ const NFSPort = 2049
 type Table struct {
 	// WithOutput has Each fill in Socket.Output, which costs time.
 	WithOutput bool
+	// WithRedirected has EachServed also list, as their clients see them, the connections that NAT leads to another port or
+	// address of this host. That costs a pass over the connection tracking.
+	WithRedirected bool
 
 	socket *rawnetlink.Socket
 }
@@ -257,12 +260,12 @@ func localAddressFilter(family uint8, p netip.Prefix) []byte {
 }
 
 // EachServed calls visit for the connections to the addresses that depend on this host: its sockets in the given states,
-// and what EachIPVS and EachPublished find. It may stop once visit returns false. After an error the list is incomplete.
+// and those of IPVS and of containers. It may stop once visit returns false. After an error the list is incomplete.
 func (t *Table) EachServed(addresses []netip.Addr, states States, visit func(Connection) bool) error {
 	visitForwarded := func(c Connection) bool { return !slices.Contains(addresses, c.Local.Addr()) || visit(c) }
 	return errors.Join(
 		t.Each(addresses, states, func(s Socket) bool { return visit(s.Connection) }),
 		EachIPVS(visitForwarded),
-		EachPublished(visitForwarded),
+		t.eachPublished(addresses, states, visitForwarded),
 	)
 }

@@ -177,7 +177,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	if p.leavingSince.IsZero() {
 		p.leavingSince = c.Now
 	}
-	if !ad.runsNothing(node) || ad.waitForVoterChange() {
+	if !ad.runsNothing(node) || p.isDraining() || ad.waitForVoterChange() {
 		return
 	}
 	if c.VoteNeeded(node) {

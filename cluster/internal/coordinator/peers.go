@@ -285,3 +285,13 @@ func (c *Coordinator) announceAfterStop(g *state.Group, node string, before, now
 		c.lease.announce[g.Spec.Name] = 3 // the next three heartbeats ask the owner to announce its addresses
 	}
 }
+
+// isDraining reports whether the node keeps the connections of an address that has moved.
+func (p *peer) isDraining() bool {
+	for _, r := range p.report {
+		if len(r.Draining) > 0 {
+			return true
+		}
+	}
+	return false
+}

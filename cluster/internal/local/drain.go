@@ -1,6 +1,8 @@
 package local
 
 import (
+	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -21,7 +23,11 @@ func (ln *Node) drainAfterStop(lg *localGroup, op *protocol.Operation) time.Dura
 	if _, cannotTellOwner := ln.consensus.Log.State.Lacks(&state.GrantRecord{Draining: []string{op.Resource.Name}}); cannotTellOwner {
 		return 0
 	}
-	g := ln.loggedGroup(lg)
+	return ln.drainLimit(ln.loggedGroup(lg))
+}
+
+// drainLimit returns how long this node may keep the connections of a group that it has given up.
+func (ln *Node) drainLimit(g *state.Group) time.Duration {
 	isFailing := func(need config.Need) bool {
 		result := ln.checkResult(need.Check)
 		return result != nil && !result.OK
@@ -30,6 +36,30 @@ func (ln *Node) drainAfterStop(lg *localGroup, op *protocol.Operation) time.Dura
 		return 0
 	}
 	return ln.consensus.Config().DrainTimeoutOf(&g.Spec)
+}
+
+// drain is an address whose connections this node keeps.
+type drain struct {
+	group string
+	limit time.Duration // as last told to the driver
+}
+
+// shortenDrains follows a check that has failed since the move, and a lower drain_timeout.
+func (ln *Node) shortenDrains() {
+	if len(ln.draining) == 0 || !ln.consensus.Log.HasState() {
+		return
+	}
+	for _, address := range slices.SortedFunc(maps.Keys(ln.draining), netip.Addr.Compare) {
+		d := ln.draining[address]
+		g := ln.consensus.Log.State.Groups[d.group]
+		if g == nil {
+			continue // nobody forwards its packets any more, which ends the drain
+		}
+		if limit := ln.drainLimit(g); limit < d.limit {
+			d.limit = limit
+			ln.Emit(protocol.LimitDrain{Address: address, Limit: limit})
+		}
+	}
 }
 
 // drainBeforeStart returns Operation.Drain for a start. Only the first start under a grant finds the former owners waiting.
@@ -41,15 +71,11 @@ func (ln *Node) drainBeforeStart(g *state.Group, op *protocol.Operation) time.Du
 }
 
 func (ln *Node) handleDraining(ev protocol.Draining) {
-	ln.draining[ev.Address] = true
-	if !ev.Drains {
-		delete(ln.draining, ev.Address)
+	delete(ln.draining, ev.Address)
+	if ev.Limit > 0 {
+		ln.draining[ev.Address] = &drain{group: ev.Group, limit: ev.Limit}
 	}
-	for _, lg := range ln.sortedGroups() {
-		if slices.Contains(lg.def.Addresses(), ev.Address) {
-			ln.InvalidateGroup(lg.name)
-		}
-	}
+	ln.InvalidateGroup(ev.Group)
 }
 
 // drainingResources returns GroupReport.Draining.
@@ -58,7 +84,7 @@ func (ln *Node) drainingResources(lg *localGroup) (names []string) {
 		return nil
 	}
 	for _, lr := range lg.resources {
-		if address, _ := lr.def.ServiceAddress(); ln.draining[address] {
+		if address, _ := lr.def.ServiceAddress(); ln.draining[address] != nil {
 			names = append(names, lr.def.Name)
 		}
 	}

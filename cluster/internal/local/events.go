@@ -84,6 +84,7 @@ func (ln *Node) Reconcile() {
 	ln.operate()
 	ln.superviseInstances()
 	ln.updateLifetimes()
+	ln.shortenDrains()
 	ln.raiseMark()
 }
 

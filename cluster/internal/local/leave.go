@@ -65,8 +65,8 @@ func (ln *Node) AdvanceLeave(coordinator Coordinator) {
 	if ln.consensus.DiskBusy() && !ln.consensus.DiskBehind() {
 		return
 	}
-	if !ln.index.runningHooks.empty() {
-		ln.leave.waitingSince = ln.Now // each hook has its own timeout
+	if !ln.index.runningHooks.empty() || len(ln.draining) > 0 {
+		ln.leave.waitingSince = ln.Now // each hook and each drain has its own timeout
 		return
 	}
 

@@ -50,7 +50,7 @@ type Node struct {
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on
 	inspections      map[string]protocol.Inspected // the newest inspection, by group
-	draining         map[netip.Addr]bool           // see protocol.Draining
+	draining         map[netip.Addr]*drain         // see protocol.Draining
 	forwarding       map[string]api.Forwarding     // by group
 	evidence         map[string]api.Evidence       // the newest evidence, by group
 	checks           []protocol.CheckReport        // the newest result of each check, in the order of first arrival
@@ -95,7 +95,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		roles:             map[string]protocol.HookRole{},
 		batches:           map[uint64]*batch{},
 		inspections:       map[string]protocol.Inspected{},
-		draining:          map[netip.Addr]bool{},
+		draining:          map[netip.Addr]*drain{},
 		forwarding:        map[string]api.Forwarding{},
 		evidence:          map[string]api.Evidence{},
 		copies:            map[string]copySample{},

@@ -140,6 +140,7 @@ func (x *executors) forLoop() eventloop.Executors {
 		QueueHook:  x.hooks.Put,
 		UpdateFile: x.file.SetActive,
 		Ping:       x.ping,
+		LimitDrain: x.agents.Forwarder.LimitDrain,
 	}
 }
 

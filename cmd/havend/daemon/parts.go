@@ -113,6 +113,7 @@ func listParts(self *node, executors *executors, reports *reports, services *ser
 			reports.status.WatchProblems(ctx, services.api.Report, services.incidents)
 		})},
 		{"inhibitor", backgroundWithin(time.Second, func(ctx context.Context) { inhibitShutdown(ctx, self) })},
+		{"order of the shutdown", backgroundWithin(0, func(ctx context.Context) { holdServicesAtShutdown(ctx, self) })},
 		{"incidents", backgroundWithin(time.Second, services.incidents.Share)},
 		// The shutdown of this part may take 20 seconds to undo preparations.
 		{"resources", background(func(ctx context.Context) { executors.manager.Follow(ctx, self.published) })},

@@ -30,11 +30,12 @@ const rejoinTimeout = 15 * time.Second
 
 // stopOrRestart ends the daemon after a signal. systemd sends the same signal for a stop and a restart, but only a stop
 // may hand the groups over. SIGINT always means a stop.
-func stopOrRestart(n *node, f *forwarding.Forwarder, sig os.Signal) {
+func stopOrRestart(ctx context.Context, n *node, f *forwarding.Forwarder, sig os.Signal) {
 	if sig == syscall.SIGTERM && !n.witness && prepareRestart(n, f) {
 		n.inbox.Put(protocol.Restart{})
 	} else {
 		n.inbox.Put(protocol.Leave{})
+		showDrains(ctx, n, f)
 	}
 }
 

@@ -59,7 +59,7 @@ func handleSignals(ctx context.Context, signals <-chan os.Signal, n *node, f *fo
 				continue
 			}
 			n.log.Info("shutdown requested", "signal", sig.String())
-			ending.Do(func() { go stopOrRestart(n, f, sig) })
+			ending.Do(func() { go stopOrRestart(ctx, n, f, sig) })
 		}
 	}
 }

@@ -566,7 +566,7 @@ func (o *operation) applyEffect(effect actualState) {
 		}
 	}
 	if o.op.Action == api.Stop && o.op.Drain > 0 && effect == stateStopped {
-		o.n.drain(r.def)
+		o.n.drain(o.op)
 	}
 	if o.reason != "" {
 		w.tracef("%s %s of %s: %s", o.n.name, o.op.Action, r.key, o.reason)

@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"net/netip"
 	"time"
 
 	"haven/cluster/protocol"
@@ -30,6 +31,7 @@ type Executors struct {
 	QueueHook  func(protocol.Effect)     // takes RunHook, KeepRole, KeepHolding and Configured, in order
 	UpdateFile func(protocol.Configured) // keeps this node's configuration file up to date
 	Ping       func(hosts []string)      // sets the hosts to ping
+	LimitDrain func(netip.Addr, time.Duration)
 }
 
 // Network carries the packets between the daemons. See membership.Membership.
@@ -142,6 +144,8 @@ func (l *Loop) execute(effect protocol.Effect) {
 		x.SaveLease(e.Until)
 	case protocol.SetLifetime:
 		x.Resources.SetLifetime(e.Group, e.Kind)
+	case protocol.LimitDrain:
+		x.LimitDrain(e.Address, e.Limit)
 	case protocol.Arm:
 		x.Watchdog.Arm(e.Watchdog)
 	case protocol.Feed:
