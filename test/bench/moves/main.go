@@ -113,14 +113,14 @@ func (o options) drainTimeout() time.Duration {
 
 func printTable(out io.Writer, rows []row) error {
 	table := sample.NewTable(out)
-	fmt.Fprint(table, "\n\t\trequests\tlost\tin each\tslowest\tdownloads\tlost\tbroken WebSockets\tthe earliest after\n")
+	fmt.Fprint(table, "\n\t\trequests\tlost\tin each\tover 1 s\tslowest\tdownloads\tlost\tbroken WebSockets\tthe earliest after\n")
 	for _, r := range rows {
 		earliest := "-"
 		if r.brokenWebSockets > 0 {
 			earliest = fmt.Sprintf("%.1f s", r.earliestBreak.Seconds())
 		}
-		fmt.Fprintf(table, "%s\t%d %s\t%d\t%d\t%.1f\t%.2f s\t%d\t%d\t%d\t%s\n", r.manager, r.count, r.action,
-			r.requests, r.lostRequests, float64(r.lostRequests)/float64(r.count), r.slowest.Seconds(),
+		fmt.Fprintf(table, "%s\t%d %s\t%d\t%d\t%.1f\t%d\t%.2f s\t%d\t%d\t%d\t%s\n", r.manager, r.count, r.action,
+			r.requests, r.lostRequests, float64(r.lostRequests)/float64(r.count), r.delayedRequests, r.slowest.Seconds(),
 			r.downloads, r.lostDownloads, r.brokenWebSockets, earliest)
 	}
 	return table.Flush()

@@ -22,6 +22,7 @@ type losses struct {
 	requests, lostRequests   int
 	downloads, lostDownloads int
 	slowest                  time.Duration // of the answered requests
+	delayedRequests          int           // were answered, but took over a second, as after a lost packet
 	brokenWebSockets         int
 	earliestBreak            time.Duration // of a WebSocket, since the last action began
 	firstError               error         // of a request or a download
@@ -102,6 +103,9 @@ func (w *work) recordRequest(took time.Duration, err error) {
 		return
 	}
 	w.seen.slowest = max(w.seen.slowest, took)
+	if took > time.Second {
+		w.seen.delayedRequests++
+	}
 }
 
 func (w *work) download(ctx context.Context, port string) {
