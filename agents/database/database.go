@@ -69,7 +69,7 @@ type database struct {
 	inspected       inspected
 	lastStop        stopKind
 	stoppedAt       time.Time // of lastStop
-	promotedAt      time.Time
+	promoted        promotionResult
 	switchover      *switchover // nil unless the task has a successor
 }
 

@@ -160,6 +160,10 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if d.jobLaunched() {
 		return agents.Report{Outcome: agents.Stopped}
 	}
+	if c.Purpose == agents.FindStray && d.mark() == markReadOnly {
+		// Another node's promotion may be waiting, while systemd is busy with this server's start. mayWrite needs only the role.
+		return d.findStrayPrimary(ctx)
+	}
 	s := d.probe(ctx)
 	hasEnded := s.stopped() || s.mainExited() // the unit's stop command may outlast the server
 	if c.Purpose == agents.CheckHealth && c.MayRestart && hasEnded && d.unit.AwaitsPackage(ctx) {
@@ -180,6 +184,16 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("the promotion was interrupted, or the server was restarted")
 	}
 	return agents.Report{Outcome: agents.Running}
+}
+
+// findStrayPrimary reports whether somebody has promoted a server that was read-only.
+func (d *database) findStrayPrimary(ctx context.Context) agents.Report {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	if state, err := blocking.Call(ctx, d.server().Observe); err == nil && state.Role == replication.RolePrimary {
+		return agents.Report{Outcome: agents.Running}
+	}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // Wait returns when the server's main process has ended.

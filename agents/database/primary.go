@@ -20,6 +20,8 @@ const (
 	enforceInterval = 10 * time.Second
 	// joinTimeout is how long the commits of a new primary wait for replicas that have not connected yet.
 	joinTimeout = time.Second
+	// transitionTime is how long the reconciler stays out of the way of a change of roles, whose next step is due any moment.
+	transitionTime = 100 * time.Millisecond
 )
 
 // primaryState is what the reconciler remembers while the server is the primary.
@@ -55,6 +57,9 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 	server := rc.server()
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
+	if left := rc.awaitTransition(); left > 0 {
+		return left
+	}
 	if time.Since(state.probedAt) > enforceInterval || rc.mark() != markWritable {
 		isPrimary := rc.confirmPrimary(ctx)
 		if !isPrimary {
@@ -111,6 +116,28 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 	return rc.reportReplicas(ctx, server, position, connected)
 }
 
+// awaitTransition returns how long the reconciler should leave the server alone, or 0. Clients are waiting, and a request
+// to the server would delay the operation or the task that ends their wait, each of which wakes the reconciler.
+func (rc *reconciler) awaitTransition() time.Duration {
+	rc.stateMu.Lock()
+	stoppedAt, promoted := rc.stoppedAt, rc.promoted
+	rc.stateMu.Unlock()
+	if rc.mark() == markReadOnly { // a promotion or an election follows
+		return transitionTime - min(time.Since(rc.taskStart), time.Since(stoppedAt))
+	}
+
+	left := transitionTime - time.Since(promoted.at)
+	if left <= 0 || promoted.serial != rc.task.serial {
+		return 0
+	}
+	// The promotion has applied this task. If the task names a replica that is still starting, this report brings another.
+	rc.report.Role = replication.RolePrimary
+	rc.asPrimary.probedAt = promoted.at
+	rc.asPrimary.last.Role = replication.RolePrimary
+	rc.housekeeping.at = time.Now()
+	return left
+}
+
 // confirmPrimary probes the server, resets the report, and reports whether the server is the primary. A primary that is
 // too busy to respond still counts.
 func (rc *reconciler) confirmPrimary(ctx context.Context) bool {
@@ -151,7 +178,7 @@ func (rc *reconciler) reportReplicas(ctx context.Context, server serverHandle, p
 	rc.backoff = 0
 
 	rc.stateMu.Lock()
-	promoted := rc.promotedAt
+	promoted := rc.promoted.at
 	rc.stateMu.Unlock()
 	missing := func(node string) bool {
 		return !slices.ContainsFunc(connected, func(r Replica) bool { return r.Node == node })

@@ -67,8 +67,17 @@ func (d *database) promote(ctx context.Context) error {
 	err := server.Promote(ctx, Promotion{WaitFor: task.WaitFor, Forced: task.Forced, Commit: d.commitPromotion})
 	d.stateMu.Lock()
 	defer d.stateMu.Unlock()
-	d.promotedAt = time.Now()
+	d.promoted = promotionResult{at: time.Now()}
+	if err == nil {
+		d.promoted.serial = task.serial
+	}
 	return err
+}
+
+// promotionResult describes the last attempt to promote the server.
+type promotionResult struct {
+	at     time.Time // when it ended
+	serial uint64    // of the assignment that it has applied; 0 if it has failed
 }
 
 // commitPromotion records that the server may accept writes from now on. It tells the cluster before it returns.

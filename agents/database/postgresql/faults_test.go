@@ -306,6 +306,30 @@ func TestPromotionNeedsOneLogin(t *testing.T) {
 	}
 }
 
+// A replica replies only to new WAL, so a commit that it has received before it was chosen needs some more.
+func TestChosenReplicaReleasesWaitingCommits(t *testing.T) {
+	machine.Slow(t)
+	n1, n2 := pair(t, true, func(*node) {})
+	n1.SetWaitFor("absent")
+	answer := make(chan error, 1)
+	go func() { answer <- fixture.Write(t.Context(), n1, 2) }()
+	n2.ExpectRows(1, 2)
+
+	before := sql(n1, "select pg_current_wal_flush_lsn()")[0][0]
+	n1.SetWaitFor(n2.Peer.Node)
+	if !sql(n1, "select pg_current_wal_flush_lsn() > '"+before+"'")[0].isTrue(0) {
+		t.Error("the replica has got no WAL to reply to")
+	}
+	n1.Do("the waiting commit", func(ctx context.Context) error {
+		select {
+		case err := <-answer:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+}
+
 // A promoted server that cannot reload its settings would make all commits wait for ever.
 func TestNoPromotionWithAnErrorInTheSettings(t *testing.T) {
 	machine.Slow(t)

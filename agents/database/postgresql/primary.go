@@ -168,13 +168,26 @@ func (s *server) applyPrimaryRole(ctx context.Context, c *session, waitFor []str
 	if err != nil {
 		return err
 	}
-	if len(s.syncStandbys(waitFor)) > 0 && (current.standbys == "" || current.standbys == noStandby) {
+	nodes := s.syncStandbys(waitFor)
+	if len(nodes) > 0 && (current.standbys == "" || current.standbys == noStandby) {
 		if err := s.enableSyncCommits(ctx, c); err != nil {
 			return err
 		}
 	}
-	return s.chooseStandbys(ctx, c, waitFor)
+	if err := s.chooseStandbys(ctx, c, waitFor); err != nil {
+		return err
+	}
+	if len(nodes) == 0 || current.standbys == primaryRole(nodes).standbys {
+		return nil
+	}
+	// Only a replica's reply releases a commit, and a replica replies only to new WAL. The new standbys may have
+	// confirmed all waiting commits already, while their replies did not count.
+	_, err = c.rows(ctx, emptyCommitSQL)
+	return err
 }
+
+// emptyCommitSQL writes a commit into the WAL that changes nothing.
+const emptyCommitSQL = "select pg_logical_emit_message(true, 'haven', ''::text)"
 
 // chooseStandbys makes the commits of a primary wait for some nodes, or for none. If there are any, commits must already be
 // waiting for somebody.
@@ -226,8 +239,7 @@ func (s *server) enableSyncCommits(ctx context.Context, c *session) error {
 	go func() {
 		defer probe.close()
 		failed <- await(probing, "a commit to wait", func() (bool, error) {
-			const commit = "set synchronous_commit = on; select pg_logical_emit_message(true, 'haven', ''::text)"
-			_, err := probe.rows(probing, commit)
+			_, err := probe.rows(probing, "set synchronous_commit = on; "+emptyCommitSQL)
 			return false, err
 		})
 	}()
