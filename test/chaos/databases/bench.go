@@ -24,7 +24,7 @@ type measurement struct {
 
 var measurements = []measurement{
 	{fault{"planned move", planned, (*faultRun).moveOnce}, time.Second, 0.5},
-	{fault{"server killed", unplanned, (*faultRun).killPrimary}, 3 * time.Second, 0},
+	{fault{"server killed", unplanned, (*faultRun).killPrimary}, 3 * time.Second, 0.6},
 	{fault{"power cut", unplanned, (*faultRun).powerOffPrimary}, 5 * time.Second, 0},
 	{fault{"server hung", unplanned, (*faultRun).hangUntilReboot}, 0, 0},
 }
