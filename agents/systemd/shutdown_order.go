@@ -9,6 +9,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"haven/internal/diag"
+	"haven/internal/phrase"
 )
 
 // StopFirstAtShutdown makes a shutdown stop a service before the other services of multi-user.target. That lasts until the
@@ -30,7 +31,8 @@ func (u *Units) StopFirstAtShutdown(ctx context.Context, service string) error {
 // StopFirst starts the unit of StopFirstAtShutdown, without waiting for the end of the boot.
 func (c *connection) StopFirst(ctx context.Context, name, service string) error {
 	// The service's own stop job is waiting for multi-user.target, and so for this command.
-	script := fmt.Sprintf("if systemctl is-system-running | grep -q stopping; then systemctl stop --job-mode=ignore-dependencies %s; fi", service)
+	script := fmt.Sprintf("if systemctl is-system-running | grep -q stopping; then systemctl stop --job-mode=ignore-dependencies %s; fi",
+		phrase.Shell(service))
 	stop := sd.PropExecStart([]string{"/bin/sh", "-c", script}, false)
 	stop.Name = "ExecStop"
 	_, err := c.StartTransientUnitContext(ctx, name, "ignore-dependencies", []sd.Property{

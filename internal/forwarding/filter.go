@@ -100,7 +100,8 @@ func (f *filter) install() error {
 	f.addRule(sort, nftrule.MatchProtocol(unix.IPPROTO_TCP), loadConnection(f.IP), matchNotIn(own), verdict(expr.VerdictGoto, foreign))
 	// Each node gets the ICMP errors, and ignores those of the others. Path MTU discovery needs them.
 	for _, icmpType := range family.icmpErrors {
-		f.addRule(sort, nftrule.MatchProtocol(family.icmp), nftrule.MatchPayload(expr.PayloadBaseTransportHeader, 0, icmpType), verdict(expr.VerdictJump, f.copy))
+		f.addRule(sort, nftrule.MatchProtocol(family.icmp), nftrule.MatchPayload(expr.PayloadBaseTransportHeader, 0, icmpType),
+			verdict(expr.VerdictJump, f.copy))
 	}
 	return f.conn.Flush()
 }
