@@ -35,6 +35,7 @@ func TestOrderOfParts(t *testing.T) {
 		"ports",
 		"problems",
 		"inhibitor",
+		"order of the shutdown",
 		"incidents",
 		"resources",
 		"fencing",

@@ -19,8 +19,8 @@ func TestTargets(t *testing.T) {
 		"a move in half the time": {move, pgbench, patroni / 2, false},
 		"a move barely ahead":     {move, pgbench, patroni * 3 / 4, true},
 		"a slow idle move":        {move, idle, patroni / 2, true},
-		"a failover ahead":        {kill, pgbench, patroni * 7 / 8, false},
-		"a failover as slow":      {kill, pgbench, patroni, true},
+		"a failover far ahead":    {kill, pgbench, patroni / 2, false},
+		"a failover barely ahead": {kill, pgbench, patroni * 7 / 8, true},
 	} {
 		ours := map[row][]time.Duration{{c.load, c.name}: {c.outage}}
 		theirs := map[row][]time.Duration{{c.load, c.name}: {patroni}}
